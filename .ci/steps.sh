@@ -17,7 +17,7 @@ step      demo               user        tree    clone,tools,restore      'readm
 step      analyzers          build       code    clone,restore            'nice dotnet build Mosaik.slnx -c Release --no-restore -warnaserror -p:RunAnalyzersDuringBuild=true'
 step      release            build       code    clone,tools,analyzers    pack_and_precompile
 step      released-builds    build       code    clone,restore            'nice eng/compat prepare'
-step      format             build       code    clone                    'nice dotnet format whitespace --folder --exclude artifacts tests/compat/programs --verify-no-changes'
+step      format             build       code    clone                    'nice dotnet format whitespace --folder --exclude artifacts --verify-no-changes'
 step      benchmark-tables   build       tree    clone                    'bench/report --check'
 step      scripts            build       tree    clone                    'nice eng/test-scripts'
 step      lock-files         build       code    clone,restore            'nice eng/platforms/sdks'
@@ -31,13 +31,11 @@ step      tutorials          clusters    tree    clone,demo,release       'eng/s
 step      interop            mixed       code    clone,release            eng/interop/run
 step      alerts             mixed       tree    clone,tools              eng/scenarios/alerts
 step      prometheus         mixed       tree    clone,tools,release      eng/scenarios/prometheus
-step      released-programs  mixed       code    clone,release            'eng/compat programs'
-step      released-tests     mixed       code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests'
-step      released-exports   mixed       code    clone,release,released-builds  'eng/compat exports'
+step      documented-programs mixed      tree    clone,release            'eng/compat programs'
 step      workloads          mixed       code    clone,analyzers,released-builds  'eng/compat workloads'
 long_step mutant-build       build       code    clone,analyzers          'rm -rf "$MOSAIK_PLANTED" && nice eng/mutation/build "$MOSAIK_PLANTED"'
 long_step all-workloads      mixed       code    clone,analyzers,released-builds  'eng/compat workloads --all'
-long_step workload-noise     mixed       code    clone,released-builds    'eng/compat workloads --all --candidate latest latest'
+long_step workload-noise     mixed       code    clone,released-builds    'eng/compat workloads --all --candidate latest'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,checked-build      eng/soak
 long_step fleet              background  code    clone,checked-build      eng/fleet
@@ -48,9 +46,6 @@ long_step packages           build       tree    clone,release            eng/sc
 long_step site               build       tree    clone,release            'nice eng/docs/site'
 long_step slowest-tests      clusters    code    clone,checked-build,release  'slow_tests --filter-method'
 long_step store-drills       clusters    code    clone,release            eng/scenarios/backup-stores
-long_step released-slow-tests clusters   code    clone,release,released-builds  'eng/lib/isolate-network eng/compat tests --slow'
-long_step released-older-tests clusters  code    clone,release            'eng/lib/isolate-network eng/compat tests --older'
-long_step older-releases     clusters    code    clone,release,released-builds  'eng/compat nodes --older'
 long_step twelve-replicas    clusters    code    clone,release,released-builds  'eng/compat fleet'
 long_step contended-rollout  clusters    code    clone,release,released-builds  'eng/compat contention'
 long_step kill-replicas      clusters    code    clone,release            'eng/scenarios/kill-replicas 1'

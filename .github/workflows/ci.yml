@@ -65,7 +65,7 @@ jobs:
         with:
           dotnet-version: ${{ env.SDK_VERSION }}
       - run: dotnet restore Mosaik.slnx --locked-mode
-      - run: dotnet format whitespace --folder --exclude artifacts tests/compat/programs --verify-no-changes
+      - run: dotnet format whitespace --folder --exclude artifacts --verify-no-changes
       - run: dotnet build Mosaik.slnx -c Release --no-restore -warnaserror -p:RunAnalyzersDuringBuild=true
 
   audit:
@@ -94,7 +94,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # eng/compat builds the releases from the history
+          fetch-depth: 0 # eng/compat builds the latest release from the history
           persist-credentials: false
       - uses: actions/setup-dotnet@v6
         with:
@@ -103,7 +103,7 @@ jobs:
       - run: eng/${{ matrix.script }} 2>&1 | tee "$RUNNER_TEMP/output"
       - name: Fail at a skip that .ci/allowed-skips does not list
         env:
-          STEP: ${{ matrix.script == 'compat' && 'released-tests' || matrix.script }} # the list uses the names of the steps of .ci/run
+          STEP: ${{ matrix.script }}
         run: |
           . eng/lib/common.sh
           judge_skips "$STEP" "$RUNNER_TEMP/output" | tee "$RUNNER_TEMP/skips"

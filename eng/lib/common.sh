@@ -1,6 +1,6 @@
 # What the scripts beside this file share. They read it from the root of the checkout.
 
-# Holds what is expensive to make and depends on no commit of the checkout: tools, other runtimes, and builds of earlier releases.
+# Holds what is expensive to make and depends on no commit of the checkout: tools, other runtimes, and builds of the latest release.
 cache=${MOSAIK_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/mosaik}
 
 # build PROJECT [CONFIGURATION]: builds it without a word, or ends the run as failed. With MOSAIK_BUILT=1 the solution has been built

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Mosaik.Networking;
 
 namespace Mosaik.AspNetCore;
@@ -34,10 +33,6 @@ public sealed class MosaikSignalROptions
 
     /// <summary>Whether the backplane affects the readiness and liveness of the node. The default is true.</summary>
     public bool AffectsReadiness { get; set; } = true;
-
-    /// <summary>The former name of <see cref="ResponseTimeout"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public TimeSpan AnswerTimeout { get => ResponseTimeout; set => ResponseTimeout = value; }
 
     internal void Validate()
     {

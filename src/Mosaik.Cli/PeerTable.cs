@@ -60,8 +60,8 @@ internal sealed class PeerTable(LocalNode localNode, NetworkOverview overview)
         ("ageMs", (long)GetAge(peer).TotalMilliseconds),
         ("path", OverviewJson.GetJsonValue(FindPath(peer.Id))),
         ("pathAddress", FindPath(peer.Id)?.ToString()),
-        ("node.unresponsiveSince", OverviewJson.FormatTime(FindOutage(peer.Id)?.Since)),
-        ("node.reason", FindOutage(peer.Id) is { } outage ? Phrases.DescribeOutage(outage.Why) : null));
+        ("unresponsiveSince", OverviewJson.FormatTime(FindOutage(peer.Id)?.Since)),
+        ("reason", FindOutage(peer.Id) is { } outage ? Phrases.DescribeOutage(outage.Why) : null));
 
     /// <summary>Describes the network path to a peer, or the reason why the peer is unreachable. Returns null if neither is known yet.</summary>
     public string? DescribePath(PeerId peer) => _nodes.GetValueOrDefault(peer) switch

@@ -86,11 +86,11 @@ internal static class Program
         SystemConsole.Current.Initialize();
         StandardOutput.Install();
         StandardError.Install();
-        if (StartupEnvironment.FindInvalidArgument(args) is { } argument)
+
+        // The runtime has replaced the invalid bytes of an argument.
+        if (Array.FindIndex(args, static text => text.Contains('\uFFFD', StringComparison.Ordinal)) is >= 0 and var index)
         {
-            await Console.Error.WriteLineAsync(
-                $"mosaik: argument {argument + 1} is not UTF-8; set the terminal to UTF-8, "
-                + "or convert the argument with iconv");
+            await Console.Error.WriteLineAsync($"mosaik: argument {index + 1} is not UTF-8, or contains U+FFFD; set the terminal to UTF-8, or convert the argument with iconv");
             return ExitCode.Usage;
         }
 

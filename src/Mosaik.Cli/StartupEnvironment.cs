@@ -1,11 +1,10 @@
 using System.Collections;
-using System.Text.Unicode;
 
 namespace Mosaik.Cli;
 
 /// <summary>
-/// Inspects the environment variables, standard streams and arguments that the process was started with. The .NET runtime hides closed
-/// standard streams and invalid UTF-8 arguments, so those checks work only where <c>/proc</c> exists.
+/// Inspects the environment variables and standard streams that the process was started with. The .NET runtime hides closed standard
+/// streams, so that check works only where <c>/proc</c> exists.
 /// </summary>
 internal static class StartupEnvironment
 {
@@ -33,13 +32,5 @@ internal static class StartupEnvironment
         {
             return error is FileNotFoundException;
         }
-    }
-
-    /// <summary>Returns the index of the first argument that was not valid UTF-8 (now U+FFFD), or null.</summary>
-    public static int? FindInvalidArgument(string[] args)
-    {
-        const string path = "/proc/self/cmdline";
-        var index = Array.FindIndex(args, static argument => argument.Contains('\uFFFD', StringComparison.Ordinal));
-        return index >= 0 && File.Exists(path) && !Utf8.IsValid(File.ReadAllBytes(path)) ? index : null;
     }
 }

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Hosting;
 using Mosaik.EntityFrameworkCore.Driver;
 using Mosaik.Hosting;
 using Mosaik.Jobs;
+using Mosaik.Jobs.Driver;
 
 namespace Microsoft.EntityFrameworkCore;
 
@@ -103,14 +104,13 @@ public static class MosaikOutboxExtensions
     /// Cancels the job with an id if the transaction commits. The cancellation is saved like a job of <see cref="Enqueue"/>, and reaches the
     /// queue shortly after the commit. A job that has started by then may still complete.
     /// </summary>
-    /// <remarks>The first use activates feature level 3 in the queue. The call throws while a connected member does not support that level.</remarks>
     /// <typeparam name="T">The type of the job's payload.</typeparam>
     /// <param name="context">The context.</param>
     /// <param name="queue">The work queue.</param>
     /// <param name="id">The job's <see cref="JobOptions.Id"/>. An unknown or finished job is ignored.</param>
     /// <exception cref="InvalidOperationException">The queue's node does not forward the jobs of this context's database.</exception>
     public static void Cancel<T>(this DbContext context, WorkQueue<T> queue, string id) =>
-        GetWriter(context, queue).Add(context, queue.Driver, value: null, new() { Id = id }, queue.EncodeOutboxCancellation(id));
+        GetWriter(context, queue).Add(context, queue.Driver, value: null, new() { Id = id }, JobDriver.EncodeCancellation(id));
 
     private static OutboxWriter GetWriter<T>(DbContext context, WorkQueue<T> queue)
     {

@@ -136,8 +136,7 @@ public sealed partial class MosaikBuilder
         var lacksDataDirectory = options.IsStored == true && starter.Options is { DataDirectory: null };
         if (!lacksDataDirectory || starter.Services.IsDesignTime)
             return options;
-        var settingName = section.GetString("Stored") is null ? "IsStored" : "Stored"; // report the spelling that the user chose
-        throw section.CreateException(settingName, $"is true, so {RootSection}:DataDirectory must be set");
+        throw section.CreateException("IsStored", $"is true, so {RootSection}:DataDirectory must be set");
     }
 
     private static SettingsSection GetGroupSection(NodeStarter starter, string name) => starter.Section.GetSection("Groups").GetSection(name);

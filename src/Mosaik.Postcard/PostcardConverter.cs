@@ -36,4 +36,7 @@ public abstract class PostcardConverter
     internal abstract bool TryReadBoxed(ref PostcardReader reader, out object? value);
 
     internal abstract bool TrySkip(ref PostcardReader reader);
+
+    /// <exception cref="PostcardDecodeException">The input is not a value of the type.</exception>
+    internal abstract void Validate(ReadOnlySpan<byte> input);
 }

@@ -163,6 +163,8 @@ public abstract class PostcardConverter<T> : PostcardConverter
 
     internal sealed override bool TrySkip(ref PostcardReader reader) => TryRead(ref reader, out _);
 
+    internal sealed override void Validate(ReadOnlySpan<byte> input) => Decode(input);
+
     internal sealed override void WriteBoxed(ref PostcardWriter writer, object? value) => Write(ref writer, (T)value!); // the converter rejects an unsupported null
 
     internal sealed override bool TryReadBoxed(ref PostcardReader reader, out object? value)

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Net;
 using Microsoft.Extensions.Logging;
 
@@ -80,14 +79,6 @@ public sealed record RelayServerOptions
 
     /// <summary>The factory for the relay's loggers. Null (the default) disables logging.</summary>
     public ILoggerFactory? LoggerFactory { get; init; }
-
-    /// <summary>The former name of <see cref="DefaultQuicAddressPort"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public const int DefaultRefusalPort = DefaultQuicAddressPort;
-
-    /// <summary>The former name of <see cref="QuicAddressPort"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public int? RefusalPort { get => QuicAddressPort; init => QuicAddressPort = value; }
 
     /// <summary>Returns a string with the listening endpoints. It never includes the access token.</summary>
     public override string ToString() => $"{nameof(RelayServerOptions)} {{ {nameof(Listen)} = {string.Join(", ", Listen)} }}";

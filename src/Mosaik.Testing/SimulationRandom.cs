@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using System.Text;
 using Mosaik.Quic;
 
@@ -35,7 +36,7 @@ public sealed class SimulationRandom : RandomSource
     public SimulationRandom Stream(string name)
     {
         ArgumentNullException.ThrowIfNull(name);
-        var mixed = Seed ^ XxHash3.Hash(Encoding.UTF8.GetBytes(name));
+        var mixed = Seed ^ XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(name));
         return new SimulationRandom(SplitMix(ref mixed));
     }
 

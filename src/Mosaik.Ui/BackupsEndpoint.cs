@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Mosaik.Backups.Driver;
 using Mosaik.Backups.Protocol;
-using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Ui;
 

@@ -3,7 +3,6 @@ using System.Net;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Mosaik.Monitoring.Driver;
-using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Primitives;
 
 namespace Mosaik.Ui;

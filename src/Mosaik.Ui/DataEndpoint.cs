@@ -2,7 +2,6 @@ using System.Globalization;
 using Microsoft.AspNetCore.Http;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
-using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Primitives;
 using Mosaik.Tables.Driver;
 using Mosaik.Tables.Driver.Databases;

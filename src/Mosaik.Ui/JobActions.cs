@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
-using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Ui;
 
@@ -22,15 +21,7 @@ internal static partial class JobActions
         var query = QueryString.Create(context.Request.Query).Value;
         ActionRequested(logger, user, query);
         var outcome = await PerformAsync(request, queue).ConfigureAwait(false);
-        if (request.GetQueryText("view") is not null)
-        {
-            await request.WriteAsync(new JsonTree().Add("text", outcome)).ConfigureAwait(false);
-            return;
-        }
-
-        // A request without "view" is a form post from an earlier release's page, which expects a redirect.
-        context.Response.StatusCode = StatusCodes.Status303SeeOther;
-        context.Response.Headers.Location = $"?queue={Uri.EscapeDataString(queue.Name)}";
+        await request.WriteAsync(new JsonTree().Add("text", outcome)).ConfigureAwait(false);
     }
 
     private static Task<string> PerformAsync(DashboardRequest request, JobDriver queue)

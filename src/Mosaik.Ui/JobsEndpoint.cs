@@ -3,14 +3,12 @@ using Mosaik.Collections.Driver;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
-using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Ui;
 
 /// <summary>
 /// Serves jobs and schedules to the dashboard. A POST performs an action. A GET returns the JSON that the <c>view</c> parameter selects, or
-/// the HTML page if there is no such parameter. Reads use the local replica of the work queue, so they need no quorum and never raise
-/// the queue's feature level (the protocol version that its members must support).
+/// the HTML page if there is no such parameter. Reads use the local replica of the work queue, so they need no quorum.
 /// </summary>
 internal static class JobsEndpoint
 {
@@ -70,6 +68,8 @@ internal static class JobsEndpoint
         var rows = page.Jobs.Select(job => ToJson(queue, job)
             .Add("error", JobText.Truncate(job.LastError ?? "", PreviewLength))
             .Add("payload", job.Payload.Length > MaxPreviewBytes ? "…" : JobText.Truncate(FormatPayload(queue, job), PreviewLength)));
+
+        // The page of version 0.3 checks "canFilter", and can reach this node during a rolling update.
         return ToJson(queue).Add("state", state.ToString()).Add("canFilter", true).Add("next", page.ContinuationToken).AddList("rows", rows);
     }
 
@@ -115,7 +115,6 @@ internal static class JobsEndpoint
     {
         var statistics = queue.GetStatistics();
         return new JsonTree().Add("name", queue.Name).Add("isOffline", IsOffline(queue))
-            .Add("level", queue.Read(static replica => replica.FeatureLevel)) // the queue's protocol version
             .Add("isPaused", statistics.IsPaused).Add("concurrencyLimit", statistics.ConcurrencyLimit)
             .Add("bytes", statistics.Bytes).Add("maxBytes", statistics.MaxBytes)
             .AddList("groups", statistics.ConsumerGroups.Select(ToJson));
@@ -132,7 +131,7 @@ internal static class JobsEndpoint
         .Add("attempts", job.Attempts).Add("time", job.Time).Add("node", job.Node);
 
     private static JsonTree ToJson(JobDriver queue, JobSchedule schedule) => new JsonTree()
-        .Add("queue", queue.Name).Add("level", queue.Read(static replica => replica.FeatureLevel))
+        .Add("queue", queue.Name)
         .Add("name", schedule.Name).Add("cron", schedule.Cron).Add("zone", schedule.TimeZone)
         .Add("isPaused", schedule.IsPaused).Add("isDeclared", schedule.IsDeclared).Add("lastRun", schedule.LastRun).Add("nextRun", schedule.NextRun);
 }

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Mosaik.Waiting;
 
 /// <summary>
@@ -10,8 +8,7 @@ namespace Mosaik.Waiting;
 /// value. Without suppression, a node that is started during a web request would keep the request's state in memory for the node's
 /// lifetime.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class CallerContext
+internal static class CallerContext
 {
     /// <summary>Suppresses execution context flow on this thread until the end of the <c>using</c> block.</summary>
     /// <returns>A scope that restores the flow when it is disposed. Do not <c>await</c> inside the scope.</returns>
@@ -30,7 +27,6 @@ public static class CallerContext
     public static ITimer StartTimer(
         this TimeProvider timeProvider, TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
-        ArgumentNullException.ThrowIfNull(timeProvider);
         return ReferenceEquals(timeProvider, TimeProvider.System)
             ? new NodeTimer(callback, state, dueTime, period)
             : CreateTimer(timeProvider, callback, state, dueTime, period);

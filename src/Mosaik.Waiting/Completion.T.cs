@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Mosaik.Waiting;
 
 /// <summary>
@@ -11,8 +9,7 @@ namespace Mosaik.Waiting;
 /// Unobserved exceptions are not reported, so the owner must log them if necessary.
 /// </remarks>
 /// <typeparam name="T">The type of the value.</typeparam>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Completion<T>
+internal sealed class Completion<T>
 {
     private readonly Lock _lock = new();
     private readonly TaskScheduler _scheduler;

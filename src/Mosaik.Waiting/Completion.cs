@@ -1,11 +1,8 @@
-using System.ComponentModel;
-
 namespace Mosaik.Waiting;
 
 /// <summary>Represents a one-time event without a result. Any number of callers can await it.</summary>
 /// <remarks>See <see cref="Completion{T}"/>.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Completion
+internal sealed class Completion
 {
     private readonly Completion<bool> _inner;
 
@@ -33,12 +30,6 @@ public sealed class Completion
     /// <param name="error">The exception that every wait throws.</param>
     /// <returns>False if it was already completed.</returns>
     public bool TrySetException(Exception error) => _inner.TrySetException(error);
-
-    /// <summary>Tries to cancel the completion.</summary>
-    /// <param name="cancellationToken">The token to store in the exception.</param>
-    /// <returns>False if it was already completed.</returns>
-    public bool TrySetCanceled(CancellationToken cancellationToken = default) =>
-        _inner.TrySetCanceled(cancellationToken);
 
     /// <summary>Waits until the completion succeeds, fails or is canceled.</summary>
     /// <param name="cancellationToken">Cancels only this wait.</param>

@@ -2,7 +2,7 @@ namespace Mosaik.Waiting;
 
 // Batch operations of the mailbox, a bounded queue. Each takes the lock once for many items. A reader that is already waiting wants either
 // an item (ForItem), and then receives the first item directly, or only a notification that it can read (ForReadiness).
-public sealed partial class Mailbox<T>
+internal sealed partial class Mailbox<T>
 {
     /// <summary>An estimate of the free capacity, which is read without the lock.</summary>
     internal int FreeCapacity => Capacity - Volatile.Read(ref _count);
@@ -10,7 +10,8 @@ public sealed partial class Mailbox<T>
     /// <summary>Posts items in order until the mailbox is full, and returns the number of items posted.</summary>
     /// <param name="items">The items.</param>
     /// <param name="willAwait">
-    /// Whether the caller is about to await. If so, a waiting reader may resume on the caller's thread; see <see cref="TryPostLast"/>.
+    /// Whether the caller is about to await. If so, a waiting reader may resume on the caller's thread at that await, instead of on the
+    /// thread pool. That applies only with the default scheduler, and only if a mailbox, signal or completion has resumed the caller.
     /// </param>
     internal int PostMany(ReadOnlySpan<T> items, bool willAwait)
     {

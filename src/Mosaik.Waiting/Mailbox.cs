@@ -1,6 +1,4 @@
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
-using System.Runtime.CompilerServices;
 
 namespace Mosaik.Waiting;
 
@@ -23,8 +21,7 @@ namespace Mosaik.Waiting;
 /// </para>
 /// </remarks>
 /// <typeparam name="T">The type of an item.</typeparam>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class Mailbox<T>
+internal sealed partial class Mailbox<T>
 {
     private const int MinBufferSize = 8;
     private const int MaxPooledWriters = 64;
@@ -92,19 +89,6 @@ public sealed partial class Mailbox<T>
     /// <param name="item">The item.</param>
     /// <returns>False if the mailbox is full or completed, or if other writers are waiting.</returns>
     public bool TryPost(T item) => PostMany([item], willAwait: false) == 1;
-
-    /// <summary>
-    /// Posts an item like <see cref="TryPost"/>, but lets a waiting reader resume on the current thread when the caller next awaits. This
-    /// avoids queuing the reader to the thread pool.
-    /// </summary>
-    /// <remarks>
-    /// Call this method only shortly before an await, because the reader cannot run until then. The optimization applies only with the
-    /// default scheduler, and only if the caller was itself resumed by a mailbox, signal or completion from this library. Otherwise the
-    /// method behaves like <see cref="TryPost"/>.
-    /// </remarks>
-    /// <param name="item">The item.</param>
-    /// <returns>False if the mailbox is full or completed, or if other writers are waiting.</returns>
-    public bool TryPostLast(T item) => PostMany([item], willAwait: true) == 1;
 
     /// <summary>
     /// Posts an item even if that exceeds the capacity. Use this method if the caller cannot wait and enforces its own limit on queued
@@ -249,19 +233,6 @@ public sealed partial class Mailbox<T>
 
         _itemWait.RegisterCancellation();
         return _itemWait.Task;
-    }
-
-    /// <summary>Reads all items until the mailbox is completed.</summary>
-    /// <param name="cancellationToken">Cancels the enumeration.</param>
-    /// <returns>The items in order.</returns>
-    public async IAsyncEnumerable<T> ReadAllAsync(
-        [EnumeratorCancellation] CancellationToken cancellationToken = default)
-    {
-        while (await WaitToReadAsync(cancellationToken).ConfigureAwait(false))
-        {
-            while (TryRead(out var item))
-                yield return item;
-        }
     }
 
     /// <summary>Stops accepting items. Queued items can still be read, and waiting writers receive false.</summary>

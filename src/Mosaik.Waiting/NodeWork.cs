@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Mosaik.Waiting;
 
 /// <summary>
@@ -10,8 +8,7 @@ namespace Mosaik.Waiting;
 /// A Mosaik async method can be called both by a node's internal loop and by the application, so the method itself cannot tell whether it
 /// is node work. The code at the root of the call chain therefore sets an async-local marker, which flows to everything that it calls.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class NodeWork
+internal static class NodeWork
 {
     private static readonly AsyncLocal<object?> Marker = new();
 

@@ -9,7 +9,7 @@ namespace Mosaik.Waiting;
 /// scheduler passed to the constructor, including on cancellation and timeout. Waiting does not allocate in steady
 /// state, because all timeouts reuse one timer, which is stopped while no wait is pending.
 /// </remarks>
-public sealed class Signal
+internal sealed class Signal
 {
     // System timers have millisecond resolution and a limit of about 49 days. OnTimer restarts the timer for any remaining time.
     private static readonly TimeSpan MinSystemTimerDelay = TimeSpan.FromMilliseconds(1);

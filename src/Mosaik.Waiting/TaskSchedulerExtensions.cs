@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Runtime.CompilerServices;
 
 namespace Mosaik.Waiting;
@@ -8,8 +7,7 @@ namespace Mosaik.Waiting;
 /// default scheduler, the methods are marked as Mosaik's internal work (<see cref="NodeWork"/>), which moves to a dedicated standby thread
 /// while the thread pool is starved.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class TaskSchedulerExtensions
+internal static class TaskSchedulerExtensions
 {
     /// <summary>
     /// HideScheduler makes <see cref="TaskScheduler.Current"/> return the default scheduler inside the task. The runtime then runs
@@ -29,7 +27,6 @@ public static class TaskSchedulerExtensions
     /// <returns>A task that represents the method. The caller must await it.</returns>
     public static Task Start(this TaskScheduler scheduler, Func<Task> body)
     {
-        ArgumentNullException.ThrowIfNull(scheduler);
         var method = MustCompleteOnThreadPool(scheduler) ? () => RunAndCompleteOnThreadPoolAsync(body) : body;
         return StartWithoutContext(GetNodeWorkScheduler(scheduler), method).Unwrap();
     }
@@ -41,7 +38,6 @@ public static class TaskSchedulerExtensions
     /// <returns>A task that represents the method. The caller must await it.</returns>
     public static Task<T> Start<T>(this TaskScheduler scheduler, Func<Task<T>> body)
     {
-        ArgumentNullException.ThrowIfNull(scheduler);
         var method = MustCompleteOnThreadPool(scheduler) ? () => RunAndCompleteOnThreadPoolAsync(body) : body;
         return StartWithoutContext(GetNodeWorkScheduler(scheduler), method).Unwrap();
     }
@@ -52,11 +48,7 @@ public static class TaskSchedulerExtensions
     /// </summary>
     /// <param name="scheduler">The scheduler to run the method on.</param>
     /// <param name="body">The method.</param>
-    public static void Post(this TaskScheduler scheduler, Func<Task> body)
-    {
-        ArgumentNullException.ThrowIfNull(scheduler);
-        _ = StartWithoutContext(GetNodeWorkScheduler(scheduler), body);
-    }
+    public static void Post(this TaskScheduler scheduler, Func<Task> body) => _ = StartWithoutContext(GetNodeWorkScheduler(scheduler), body);
 
     /// <summary>
     /// Starts an async method that runs application code. The method never moves to the standby thread, so thread pool starvation delays

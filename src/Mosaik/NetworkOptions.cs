@@ -270,10 +270,6 @@ public sealed partial record NetworkOptions
     /// </summary>
     public bool SharesStatus { get; init; } = true;
 
-    /// <summary>The former name of <see cref="SharesStatus"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool SharesFigures { get => SharesStatus; init => SharesStatus = value; }
-
     /// <summary>
     /// Whether TLS secrets are written to the file that the environment variable <c>SSLKEYLOGFILE</c> names, so that
     /// tools such as Wireshark can decrypt a capture. The default is false, because anyone with that file can read the

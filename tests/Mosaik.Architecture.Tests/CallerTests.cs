@@ -8,7 +8,7 @@ namespace Mosaik.Architecture.Tests;
 public sealed partial class CallerTests
 {
     /// <summary>The scripts that check nothing.</summary>
-    private static readonly string[] Generators = ["eng/docs/screenshots"];
+    private static readonly string[] Generators = ["eng/docs/screenshots", "eng/freeze"];
 
     private static readonly string[] Scripts =
     [

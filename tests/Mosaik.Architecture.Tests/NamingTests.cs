@@ -15,7 +15,7 @@ public sealed class NamingTests
     [Fact]
     public void Usings_are_sorted_with_System_first() => SourceText.AssertNone(
         from file in SourceText.Files
-        where file.EndsWith(".cs", StringComparison.Ordinal) && !file.StartsWith("tests/compat/", StringComparison.Ordinal)
+        where file.EndsWith(".cs", StringComparison.Ordinal)
         let names = SourceText.Lines(file).Select(static each => Regex.Match(each.Line, @"^using ([\w.]+);"))
             .Where(static match => match.Success).Select(static match => match.Groups[1].Value).ToList()
         let sorted = names.OrderBy(static name => name.Split('.')[0] != "System").ThenBy(static name => name, StringComparer.OrdinalIgnoreCase)

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
@@ -17,7 +16,7 @@ public sealed partial class SnippetTests
         var compose = await File.ReadAllTextAsync(Path.Combine(template, "compose.yaml"));
         var chart = await File.ReadAllTextAsync(Path.Combine(template, "chart", "templates", "statefulset.yaml"));
         using var program = new ReadmeProgram();
-        Assert.True(CreateCompilation([Snippets(Repository.PathOf(page)).Last().Code]).Emit(ReadmeProgram.Assembly).Success);
+        Assert.True(SnippetCompiler.Create([SnippetCompiler.Snippets(Repository.PathOf(page)).Last().Code]).Emit(ReadmeProgram.Assembly).Success);
 
         var alone = await program.StartAsync(new() { ["ASPNETCORE_ENVIRONMENT"] = "Development", ["KUBERNETES_SERVICE_HOST"] = "" });
         await program.RestockAsync(alone, alone);
@@ -64,40 +63,19 @@ public sealed partial class SnippetTests
 
     private sealed class ReadmeProgram : IDisposable
     {
-        // The program runs beside the test assembly, whose dependencies include all packages.
         public static readonly string Assembly = Path.Combine(AppContext.BaseDirectory, "Snippet.dll");
 
         private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory();
         private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
-        private readonly List<Process> _processes = [];
+        private readonly List<SnippetProcess> _processes = [];
 
-        public ConcurrentQueue<string> Output { get; } = new();
+        public IEnumerable<string> Output => _processes.SelectMany(static process => process.Output);
 
         /// <summary>Starts a process and returns its URL.</summary>
         public Task<string> StartAsync(Dictionary<string, string> variables)
         {
-            var tests = Path.Combine(AppContext.BaseDirectory, "Mosaik.Architecture.Tests");
-            var start = new ProcessStartInfo(
-                "dotnet", ["exec", "--runtimeconfig", $"{tests}.runtimeconfig.json", "--depsfile", $"{tests}.deps.json", Assembly, "--urls", "http://127.0.0.1:0"])
-            {
-                WorkingDirectory = _root.FullName,
-                RedirectStandardOutput = true,
-            };
-            foreach (var (name, value) in variables)
-                start.Environment[name] = value;
-            var (process, url) = (new Process { StartInfo = start }, new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously));
-            process.OutputDataReceived += (_, line) =>
-            {
-                Output.Enqueue(line.Data ?? "");
-                if (line.Data is null)
-                    url.TrySetException(new InvalidOperationException(string.Join('\n', Output)));
-                else if (line.Data.Split("Now listening on: ") is [_, var address])
-                    url.TrySetResult(address);
-            };
-            process.Start();
-            _processes.Add(process);
-            process.BeginOutputReadLine();
-            return url.Task.WaitAsync(BusyMachine.Timeout);
+            _processes.Add(new(Assembly, ["--urls", "http://127.0.0.1:0"], _root.FullName, variables));
+            return _processes[^1].GetUrlAsync();
         }
 
         /// <summary>Restocks an item on one replica, directly or through a job, and waits until another replica sees the row.</summary>
@@ -127,13 +105,7 @@ public sealed partial class SnippetTests
 
         public void Dispose()
         {
-            foreach (var process in _processes)
-            {
-                process.Kill();
-                process.WaitForExit();
-                process.Dispose();
-            }
-
+            _processes.ForEach(static process => process.Dispose());
             _http.Dispose();
             _root.Delete(recursive: true);
             File.Delete(Assembly);

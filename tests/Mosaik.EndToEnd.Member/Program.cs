@@ -5,7 +5,7 @@
 //   Mosaik.EndToEnd.Member forward NETWORK LISTEN PEER         (see Forwarder)
 //   Mosaik.EndToEnd.Member contend NAME DIRECTORY [PEER...]    (see ContendingMember)
 //
-// eng/compat also builds this file against the released version.
+// eng/compat runs this program beside the latest release's own build of it.
 // MEMBER_DATA in the environment names its data directory.
 // stdin:   stop = stop the client; all = read everything; peers = list the catalog; end of input = shut down gracefully.
 // SIGTERM: stop the client and shut down gracefully.
@@ -27,7 +27,6 @@ if (args is ["table", var tableMember, var checkpoint, .. var tablePeers])
     return;
 }
 
-#if HAS_FUNCTIONS
 if (args is ["forward", var networkName, var listen, var contact])
 {
     await Forwarder.RunAsync(networkName, listen, contact);
@@ -39,7 +38,6 @@ if (args is ["contend", var contender, var directory, .. var rivals])
     await ContendingMember.RunAsync(contender, directory, rivals);
     return;
 }
-#endif
 
 var terminated = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 using var signal = PosixSignalRegistration.Create(PosixSignal.SIGTERM, context =>

@@ -36,7 +36,7 @@ internal sealed class TableClient(Table<string, string> table, string name, Time
     {
         while (true)
         {
-            await foreach (var change in table.ChangesAsync(TableCheckpoint.Parse(checkpoint)))
+            await foreach (var change in table.WatchAsync(TableCheckpoint.Parse(checkpoint)))
             {
                 checkpoint = change.Checkpoint.Token;
                 report($"change {checkpoint} {change.Kind} {change.Key} {change.Revision} {change.Row?.Value} "

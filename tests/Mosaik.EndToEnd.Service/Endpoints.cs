@@ -27,20 +27,6 @@ internal static class Endpoints
         app.MapPost("/voters", static (LedgerGroup ledger) => string.Join(' ', ledger.Voters.Select(static voter => voter.PeerId)));
         app.MapPost("/protect/{text}", static (string text, IDataProtectionProvider keys) => keys.CreateProtector("test").Protect(text));
         app.MapPost("/unprotect/{token}", static (string token, IDataProtectionProvider keys) => keys.CreateProtector("test").Unprotect(token));
-#if HAS_LEVELS
-        app.MapPost("/activate", static async (LedgerGroup ledger) =>
-        {
-            try
-            {
-                await ledger.ActivateFeatureLevelAsync(2);
-                return "active";
-            }
-            catch (GroupOfflineException error)
-            {
-                return error.Message;
-            }
-        });
-#endif
     }
 
     public static void MapLocks(this WebApplication app)

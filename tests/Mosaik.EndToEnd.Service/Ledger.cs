@@ -7,17 +7,12 @@ namespace Mosaik.EndToEnd.Service;
 /// <summary>Keeps every number that it is given, so that a lost or repeated command is visible. New members get a snapshot.</summary>
 [WireName("mosaik_end_to_end::Ledger")]
 internal sealed class Ledger : IStateMachine<int, Unit, string>, ISnapshotable
-#if HAS_LEVELS
-    , IFeatureLevels<int>
-#endif
 {
     private readonly List<int> _numbers = [];
 
     public UniqueId Signature { get; } = UniqueId.From("end to end ledger");
 
     public IStateSync StateSync { get; } = new SnapshotSync(typeof(Ledger)) { RetainedCommands = 20 };
-
-    public int MaxFeatureLevel => 2;
 
     public void Apply(int command, in ApplyContext context) => _numbers.Add(command);
 

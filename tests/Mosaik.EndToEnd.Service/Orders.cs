@@ -1,4 +1,3 @@
-#if HAS_QUEUES
 using Mosaik.Collections;
 using Mosaik.Hosting;
 using Mosaik.Jobs;
@@ -22,14 +21,6 @@ internal static class Orders
         app.MapPost("/queue", () => ReadAsync("shipped/"));
         app.MapPost("/archived", () => queue.GetStatistics().ConsumerGroups.Where(static group => group.Name == "archive").Sum(static group => group.Waiting));
 
-        // Grows both logs by 1 MB. Only the first of these jobs is stored, because the others are duplicates.
-        app.MapPost("/ballast", async () =>
-        {
-            var ballast = "0".PadRight(1_000_000);
-            await table.SetAsync("ballast", ballast);
-            await queue.EnqueueAsync(ballast, new JobOptions { Id = "ballast" });
-        });
-
         async Task<string> ReadAsync(string prefix)
         {
             await table.GetAsync(prefix); // a linearizable read makes this replica apply all earlier writes
@@ -43,4 +34,3 @@ internal static class Orders
             await table.SetAsync($"shipped/{job.Value.Trim()}", job.Value.Trim(), cancellationToken: cancellationToken);
     }
 }
-#endif

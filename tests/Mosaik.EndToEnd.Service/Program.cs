@@ -1,23 +1,20 @@
 // A replica of the service that the deployment tests operate: a map, a state machine, locks and Data Protection keys, all with the
-// default timeouts. eng/compat also builds it against the released version, so it uses only the released API.
+// default timeouts. eng/compat runs it beside the latest release's own build, so both must keep the same data and answer the same requests.
 //
 // stdout: node ADDRESS | url URL | stalled MILLISECONDS | log lines
 using System.Diagnostics;
 using Microsoft.AspNetCore.DataProtection;
 using Mosaik;
 using Mosaik.EndToEnd.Service;
-using Mosaik.Groups;
 
 var builder = WebApplication.CreateSlimBuilder(args);
 builder.Logging.AddSimpleConsole(static o => o.SingleLine = true).SetMinimumLevel(LogLevel.Warning).AddFilter("Mosaik.Groups", LogLevel.Information);
 var mosaik = builder.Services.AddMosaik("deployed")
     .AddMap<int, string>("items")
-    .AddGroup("ledger", static _ => new Ledger(), o => builder.Configuration.GetValue<bool>("Learner") ? o with { Role = GroupRole.Learner } : o);
+    .AddGroup("ledger", static _ => new Ledger());
 mosaik.AddAccounts(builder.Configuration["AccountRelease"]);
-#if HAS_QUEUES
 if (builder.Configuration.GetValue<bool>("Orders"))
     mosaik.AddOrders();
-#endif
 builder.Services.AddMosaikLocks();
 builder.Services.AddDataProtection().SetApplicationName("deployed").PersistKeysToMosaik();
 
@@ -27,10 +24,8 @@ app.MapMosaikHealthChecks();
 app.MapData();
 app.MapLocks();
 app.MapAccounts(builder.Configuration["AccountRelease"]);
-#if HAS_QUEUES
 if (builder.Configuration.GetValue<bool>("Orders"))
     app.MapOrders();
-#endif
 
 var node = app.Services.GetRequiredService<Network>().Local;
 Console.WriteLine($"node {node.Id}@{node.Address.EndPoints.First()}");

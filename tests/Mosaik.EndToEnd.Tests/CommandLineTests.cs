@@ -22,6 +22,7 @@ public sealed class CommandLineTests
     [InlineData("pub --network n --stream s --wait-for 3 --max-subscribers 2", "--max-subscribers")]
     [InlineData("ui --network n --port 70000", "from 0 to 65535")]
     [InlineData("sub --network n --stream s --backoff soon", "--backoff")]
+    [InlineData("sub --network n --stream s --backoff 00:30", "Write 00m30s or 00h30m")]
     [InlineData("sub --network n --stream s --backoff 5s --max-backoff 1s", "--max-backoff")]
     [InlineData("peers --network \"n\"", "--network: The value is enclosed in quotation marks")]
     [InlineData("peers --network n --tag \r", "--tag: The value is empty")]
@@ -52,20 +53,6 @@ public sealed class CommandLineTests
         Assert.DoesNotContain('\n', tool.Errors);
         Assert.Contains(mentions, tool.Errors, StringComparison.Ordinal);
         Assert.Contains("--help", tool.Errors, StringComparison.Ordinal);
-    }
-
-    public static TheoryData<string> ReleasedOptions => [.. File.ReadLines(Repository.PathOf("tests", "compat", "options.txt"))];
-
-    [Theory, MemberData(nameof(ReleasedOptions))]
-    public async Task Released_options_still_exist(string line)
-    {
-        var (command, options) = line.Split(": ") is [var name, var all] ? (name, all.Split(' ')) : throw new FormatException(line);
-        var tool = await ToolCall.RunAsync([.. command.Split(' '), "--help"]);
-        Assert.Equal(0, tool.ExitCode);
-        var words = tool.Output.Split([' ', ',', '\n'], StringSplitOptions.RemoveEmptyEntries).ToHashSet(StringComparer.Ordinal);
-        string[] hidden = ["--refusal-port", "--no-refusal"]; // RelayCommandTests checks that they still work
-        Assert.All(options.Except(hidden, StringComparer.Ordinal), option => Assert.Contains(option, words));
-        Assert.All(hidden, option => Assert.DoesNotContain(option, words));
     }
 
     [Fact]

@@ -42,6 +42,8 @@ public sealed class CsvTests
     [InlineData(Header + "1,a,1,31/01/2030,\n2,a,1,01/02/2030,\n3,a,1,01/31/2030,", "line 3", "--date-order")]
     [InlineData(Header + "1,a,,2030-01-31,", "requires Credit", "empty cell")]
     [InlineData(Header + "1,a,1,2030-01-31,\n01,b,1,2030-01-31,", "line 3", "same key as line 2")]
+    [InlineData(Header + "1,a,1,2030-01-31,\\N", "line 2", "--null '\\N'")]
+    [InlineData(Header + "1,NULL,1,2030-01-31,", "line 2", "--null 'NULL'")]
     [InlineData("key,Name,Note\n1,a,", "lacks a column for Credit, Joined", "nothing was imported")]
     [InlineData("key,Name,Credit,Joined,Nte\n", "'Nte' is none of", "--column")]
     [InlineData("key,Name,name,Credit,Joined\n", "several columns stand for Name", "line 1")]
@@ -147,13 +149,66 @@ public sealed class CsvTests
     }
 
     [Theory]
-    [InlineData("thanks;=1+1;", ',', true), InlineData("first line\n@SUM(A1)", '\t', true), InlineData("a;\"+1", ',', true)]
-    [InlineData("thanks;=1+1;", ';', false), InlineData("=1+1", ',', false), InlineData("a; b-c", ',', false)]
-    public void An_export_warns_about_a_formula_behind_a_semicolon_or_a_line_end(string text, char delimiter, bool warns)
+    [InlineData("12345678.91", false), InlineData("1234567890.12", true), InlineData("123456789012", true), InlineData("52.520006599", true)]
+    public void A_number_that_Excel_would_shorten_is_named_or_protected(string number, bool isLong)
     {
-        var (_, warnings) = Export<int, string>([$$"""{"key":1,"value":{{JsonSerializer.Serialize(text)}}}"""], new() { Delimiter = delimiter });
-        Assert.Equal(warns, warnings.Contains("becomes a formula", StringComparison.Ordinal));
+        string[] rows = [$$"""{"key":1,"value":{{number}}}"""];
+        var (file, warnings) = Export<int, decimal>(rows, new());
+        Assert.Equal(($"\ufeffkey,value\n1,{number}", isLong), (file, warnings.Contains("the column value has numbers", StringComparison.Ordinal)));
+        Assert.EndsWith(isLong ? $",'{number}" : $",{number}", Export<int, decimal>(rows, new() { ProtectsNumbers = true }).File, StringComparison.Ordinal);
     }
+
+    [Theory]
+    [InlineData("May 5, 2030 10:00 AM", true), InlineData("Mon, 5 Jan 2030", true), InlineData("+1234567-1234-1234-1234-123456789012", true), InlineData("NULL", true)]
+    [InlineData("01234567-1234-1234-1234-123456789012", false), InlineData("mark1@example.org", false), InlineData("Marketing Q3", false), InlineData("a; b-c", false)]
+    public void An_export_marks_the_text_that_a_spreadsheet_would_change(string text, bool isMarked) => Assert.EndsWith(
+        $",\"{(isMarked ? "'" : "")}{text}\"", Export<int, string>([$$"""{"key":1,"value":"{{text}}"}"""], new()).File, StringComparison.Ordinal);
+
+    [Theory, InlineData("thanks;=1+1;"), InlineData(@"first line\n@SUM(A1)"), InlineData(@"a;\""+1")]
+    public void An_export_has_no_formula_behind_a_semicolon_or_a_line_end(string json)
+    {
+        string[] rows = [$$"""{"key":1,"value":"{{json}}"}"""];
+        var file = Export<int, string>(rows, new()).File;
+        Assert.Equal(2, file.Split(';', '\n').Length);
+        Assert.Equal(rows, Import<int, string>(file));
+    }
+
+    [Fact]
+    public void The_null_of_another_program_is_read_as_the_option_or_the_quotation_marks_say()
+    {
+        const string File = "key,Name,Credit,Joined,Note\n1,\"NULL\",1,2030-01-31,\\N";
+        Assert.Equal(["""{"key":1,"value":{"Name":"NULL","Credit":1,"Joined":"2030-01-31","Note":null}}"""], Import<int, Customer>(File, new() { Null = @"\N" }));
+        Assert.Throws<ToolException>(() => Import<int, Customer>(File, new() { Null = "" }));
+    }
+
+    [Theory]
+    [InlineData("1,SW1A\n2,10115"), InlineData("1,10115\n2,SW1A"), InlineData("1,\"SW1A\"\n2,\"10115\""), InlineData("1,a\n2,{}")]
+    public void A_column_of_an_undescribed_type_has_one_kind(string rows)
+    {
+        Assert.Matches("^line 3 .*--text value ", Assert.Throws<ToolException>(() => Import<int, JsonElement>("key,value\n" + rows)).Message);
+        Assert.All(Import<int, JsonElement>("key,value\n" + rows, new() { TextMembers = ["value"] }), static row => Assert.EndsWith("\"}", row, StringComparison.Ordinal));
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void An_export_declares_the_kind_of_each_cell_of_an_undescribed_type(bool isVerbatim)
+    {
+        string[] values = ["\"SW1A\"", "\"10115\"", "10115", "true", "[1]"];
+        string[] rows = [.. values.Select(static (value, i) => $$"""{"key":{{i}},"value":{{value}}}""")];
+        Assert.Equal(rows, Import<int, JsonElement>(Export<int, JsonElement>(rows, new() { IsVerbatim = isVerbatim }).File));
+        Assert.Equal(rows[..2], Import<int, JsonElement>(Export<int, JsonElement>(rows[..2], new() { IsVerbatim = isVerbatim }).File, new() { TextMembers = ["value"] }));
+    }
+
+    [Theory, InlineData("utf-8", 0xff), InlineData("utf-16", 0xd8), InlineData("utf-16BE", 0xd8)]
+    public void Invalid_bytes_are_refused_with_their_line_also_after_a_byte_order_mark(string name, byte invalid)
+    {
+        var encoding = Encoding.GetEncoding(name);
+        using var file = new ImportFile(new MemoryStream([.. encoding.Preamble, .. encoding.GetBytes("ä\r\n\r"), invalid, invalid, .. encoding.GetBytes("\n")]), "'f'");
+        Assert.Equal("ä", Encoding.UTF8.GetString(file.ReadLines().First().Json.Span));
+        Assert.StartsWith("line 3 of 'f'", Assert.Throws<ToolException>(() => file.ReadLines().ToList()).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_stored_replacement_character_is_text() => Assert.Equal("\ufffd", JsonElement.Parse(Import<int, string>("\ufeffkey,value\n1,\ufffd")[0]).GetProperty("value").GetString());
 
     [Theory, InlineData("key", "b"), InlineData("key", "=1"), InlineData("the key", "b")]
     public void The_second_header_of_joined_exports_is_refused(string keyName, string secondValue)
@@ -164,15 +219,9 @@ public sealed class CsvTests
         Assert.StartsWith("line 3 of 'f': the row repeats the header", message, StringComparison.Ordinal);
     }
 
-    [Theory, InlineData("value,key"), InlineData("Key,VALUE"), InlineData("\"key\",\"value\""), InlineData("\"value\",key,")]
-    public void A_line_with_the_names_of_the_header_is_refused_after_a_byte_order_mark_and_otherwise_warns(string line)
-    {
-        var message = Assert.Throws<ToolException>(() => Import<string, string>($"key,value\na,x\n\ufeff{line}\ny,b")).Message;
-        Assert.Matches("^line 3 of 'f': the row repeats the header.*one by one", message);
-        using var warnings = new StringWriter();
-        Assert.Equal(3, Import<string, string>($"key,value\nvalue2,value\n{line}\ny,b", stderr: warnings).Length);
-        Assert.StartsWith("warning: line 3 of 'f' resembles the header", warnings.ToString(), StringComparison.Ordinal);
-    }
+    [Theory, InlineData("value,key"), InlineData("Key,VALUE"), InlineData("\ufeff\"key\",\"value\""), InlineData("\"value\",key,")]
+    public void A_line_with_the_names_of_the_header_is_refused(string line) => Assert.Matches(
+        "^line 3 of 'f': the row repeats the header.*one by one", Assert.Throws<ToolException>(() => Import<string, string>($"key,value\nvalue2,value\n{line}\ny,b")).Message);
 
     [Fact]
     public void Text_that_resembles_a_header_or_a_blank_row_is_imported_from_its_export()
@@ -241,11 +290,11 @@ public sealed class CsvTests
     }
 
     /// <summary>Returns the lines that an export of the imported rows would have.</summary>
-    private static string[] Import<TKey, TValue>(string text, CsvOptions? options = null, TextWriter? stderr = null)
+    private static string[] Import<TKey, TValue>(string text, CsvOptions? options = null)
     {
         var (shape, layout) = Describe<TKey, TValue>();
         using var file = new ImportFile(new MemoryStream(Encoding.UTF8.GetBytes(text)), "'f'");
-        return [.. new CsvImport(file, new(shape, layout), options ?? new(), stderr ?? TextWriter.Null).ReadItems().Select(line => Normalize(JsonElement.Parse(line.Json.Span)))];
+        return [.. new CsvImport(file, new(shape, layout), options ?? new(), TextWriter.Null).ReadItems().Select(line => Normalize(JsonElement.Parse(line.Json.Span)))];
 
         string Normalize(JsonElement item) => ItemExport.FormatJson(new(
         [

@@ -115,7 +115,7 @@ public sealed class DatabaseCommandTests : IAsyncDisposable
         await shop.Stock.SetAsync("tea", 2);
         await UntilBackedUpAsync();
 
-        await RunAsync(1, "mosaik backup export URL main/customers", "backup", "restore", "main/customers", "--yes", "--to", $"{time:O}");
+        await RunAsync(1, "mosaik backup export --to TIME URL main/customers", "backup", "restore", "main/customers", "--yes", "--to", $"{time:O}");
         await RunOfflineAsync(0, "is intact", "backup", "verify", url);
         await RunOfflineAsync(0, "exported 0 items", "backup", "export", url, "main/customers");
         await RunOfflineAsync(0, """{"key":"tea","value":1}""", "backup", "export", url, "main/stock", "--to", $"{time:O}");

@@ -139,7 +139,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         await using (var live = _running[1].Monitor.CreateWatcher(new() { Interval = TimeSpan.FromMilliseconds(100) }))
         {
             await BusyMachine.UntilAsync(() => OverviewRenderer.RenderLines(live.Overview, 80, 24).Any(static line => line.Contains("2 of 3 voters have restarted", StringComparison.Ordinal))
-                && OverviewJson.Format(live.Overview).Contains($"\"cannotWrite\":\"{why}", StringComparison.Ordinal));
+                && OverviewJson.Format(live.Overview).Contains($"\"unavailableReason\":\"{why}", StringComparison.Ordinal));
         }
 
         await FailAsync("in use by a running node", "group", "recover", Name, "--data", data, "--yes");
@@ -180,8 +180,8 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
 
         using var listed = JsonDocument.Parse(await SucceedAsync("group", "list", "--data", data, "--json"));
         Assert.Equal(
-            (Path.GetFileName(folder), "Available", "whole", false),
-            (Text("id"), Text("safety"), Text("condition"), listed.RootElement.GetProperty("running").GetBoolean()));
+            (Path.GetFileName(folder), "Available", "intact", false),
+            (Text("id"), Text("safety"), Text("integrity"), listed.RootElement.GetProperty("running").GetBoolean()));
         Assert.Contains("command of", await SucceedAsync("group", "inspect", Text("id")[..6], "--data", data, "--entries", "1.."), StringComparison.Ordinal);
         await SucceedAsync("group", "backup", Name, backup, "--data", data);
         await FailAsync("never overwrites a file", "group", "backup", Name, backup, "--data", data);
@@ -220,7 +220,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         Assert.Equal([.. whole[..(2 * Block)], .. new byte[whole.Length - (2 * Block)]], FrozenDirectory.CopyActiveSegment(new FrozenFile(overtaken.Bytes)).ReadAll());
         await File.WriteAllBytesAsync(segment, torn);
         Assert.Contains("corrupted: batch 2", await SucceedAsync("group", "list", "--data", data), StringComparison.Ordinal);
-        Assert.Contains("\"condition\":\"damaged: batch 2", await SucceedAsync("group", "list", "--data", data, "--json"), StringComparison.Ordinal);
+        Assert.Contains("\"integrity\":\"corrupted: batch 2", await SucceedAsync("group", "list", "--data", data, "--json"), StringComparison.Ordinal);
         await FailAsync("corrupted: batch 2", "group", "inspect", Name, "--data", data);
         await FailAsync("corrupted: batch 2", "group", "backup", Name, PathOf("second"), "--data", data);
         foreach (var length in (int[])[2 * Block, (2 * Block) + 50, whole.Length / 2])

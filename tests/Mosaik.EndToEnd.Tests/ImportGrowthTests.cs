@@ -1,8 +1,10 @@
 using System.Buffers.Binary;
+using System.Net;
 using System.Text;
 using Mosaik.Cli;
 using Mosaik.Cli.Collections;
 using Mosaik.Collections;
+using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
 
 namespace Mosaik.EndToEnd.Tests;
@@ -36,12 +38,14 @@ public sealed class ImportGrowthTests
     }
 
     [Fact]
-    public void A_key_counts_once_with_its_growth_over_the_stored_item()
+    public async Task A_key_counts_once_with_its_growth_over_the_stored_item()
     {
+        await using var node = await Network.StartAsync("e2e-growth", new() { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
+        var map = node.Collections.Map<long, string>("texts", new CollectionOptions { Format = DatumFormat.Postcard, WriteTimeout = BusyMachine.Timeout });
+        await map.SetAsync(1, "123456789"); // 10 bytes with its length
         var growth = new ImportGrowth();
-        growth.Add(1L, 4000, storedBytes: 10);
-        growth.Add(1L, 5000, storedBytes: 10);
-        growth.Add(2L, 300, storedBytes: 0);
+        foreach (var (key, bytes) in ((long, int)[])[(1, 4000), (1, 5000), (2, 300 - sizeof(long))])
+            growth.AddItem([TextType.Encode(key), new byte[bytes]], keyPart: 0, map.State.Items);
         Assert.Equal((5290, 5290), (growth.CompressedBytes, growth.UncompressedBytes));
     }
 

@@ -33,21 +33,23 @@ public sealed class PubSubTests
     [Fact]
     public async Task A_subscriber_prints_json_messages_of_any_type()
     {
-        await using var node = await Network.StartAsync("e2e-json", new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)] });
+        await using var node = await Network.StartAsync("e2e-json", new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)], SharesStatus = false });
         Assert.Equal("{\"Key\":\"pump\",\"Value\":21.5}\n", await PrintAsync("readings", KeyValuePair.Create("pump", 21.5), DatumFormat.Json()));
         Assert.Equal("[  1,  2]\n", await PrintAsync<int[]>("indented", [1, 2], DatumFormat.Json(new System.Text.Json.JsonSerializerOptions { WriteIndented = true })));
         Assert.Equal("open\n", await PrintAsync("words", "open", DatumFormat.Json()));
-        Assert.Equal("open\n", await PrintAsync("bytes", "open"u8.ToArray(), DatumFormat.Json()));
+        Assert.Equal("b3Blbg==\n", await PrintAsync("bytes", "open"u8.ToArray(), DatumFormat.Json()));
+        Assert.Equal("open\n", await PrintAsync("decoded", "open"u8.ToArray(), DatumFormat.Json(), 0, "--base64"));
+        Assert.Contains("a message is not Base64; omit --base64", await PrintAsync("text", "not bytes!", DatumFormat.Json(), 1, "--base64"), StringComparison.Ordinal);
 
-        async Task<string> PrintAsync<T>(string stream, T message, DatumFormat format)
+        async Task<string> PrintAsync<T>(string stream, T message, DatumFormat format, int exitCode = 0, params string[] more)
         {
             await using var producer = node.Streams.Produce(stream, new ProducerOptions<T> { Format = format });
             await using var subscriber = ToolProcess.Mosaik(
-                "sub", "--network", "e2e-json", "--stream", stream, "--count", "1", "--listen", "127.0.0.1:0", "--peer", node.Local.Address.ToString());
+                ["sub", "--network", "e2e-json", "--stream", stream, "--count", "1", "--listen", "127.0.0.1:0", "--peer", node.Local.Address.ToString(), .. more]);
             var write = producer.WriteAsync(message, TestContext.Current.CancellationToken);
-            Assert.Equal(0, await subscriber.ExitAsync());
+            Assert.Equal(exitCode, await subscriber.ExitAsync());
             await write;
-            return subscriber.Output;
+            return exitCode == 0 ? subscriber.Output : subscriber.Errors;
         }
     }
 
@@ -122,7 +124,7 @@ public sealed class PubSubTests
             "bench", "streams", "--json", "--size", "200", "--rate", "500", "--duration", "1s", "--network", "e2e-bench");
         Assert.Equal(0, await bench.ExitAsync());
         using var result = System.Text.Json.JsonDocument.Parse(bench.Output);
-        var datums = result.RootElement.GetProperty("datums").GetInt64();
+        var datums = result.RootElement.GetProperty("messages").GetInt64();
         Assert.InRange(datums, 1, 501);
         Assert.True(result.RootElement.GetProperty("p50Us").GetDouble() > 0);
         Assert.True(result.RootElement.GetProperty("senderCpuUs").GetDouble() > 0);
@@ -137,7 +139,7 @@ public sealed class PubSubTests
         Assert.Equal(0, await sender.ExitAsync());
         Assert.Equal(0, await receiver.ExitAsync());
         using var result = System.Text.Json.JsonDocument.Parse(receiver.Output);
-        Assert.True(result.RootElement.GetProperty("datums").GetInt64() > 1);
+        Assert.True(result.RootElement.GetProperty("messages").GetInt64() > 1);
         Assert.False(result.RootElement.TryGetProperty("p50Us", out _));
     }
 

@@ -15,9 +15,9 @@ public sealed class RelayCommandTests
     [InlineData("relay --allow somebody", "somebody")]
     [InlineData("relay --listen 443", "0.0.0.0:443")]
     [InlineData("relay --max-rate 100", "65536")]
-    [InlineData("relay --no-refusal --refusal-port 7843", "--no-refusal and --refusal-port cannot be used together")]
+    [InlineData("relay --no-refusal", "--no-refusal")]
     [InlineData("relay --no-quic-address --quic-address-port 7843", "cannot be used together")]
-    [InlineData("relay --quic-address-port 7843 --refusal-port 7844", "cannot be used together")]
+    [InlineData("relay --refusal-port 7844", "--refusal-port")]
     [InlineData("relay --token 'abc'", "quotation marks")]
     [InlineData("relay -q -v", "-q and -v")]
     public async Task Usage_errors_exit_2_with_one_helpful_line(string arguments, string mentions)
@@ -42,7 +42,7 @@ public sealed class RelayCommandTests
             var text = form switch { "indented" => "  " + pem.ReplaceLineEndings("\n  "), "one line" => pem.ReplaceLineEndings(" "), _ => pem };
             await File.WriteAllTextAsync(file, text, form == "utf-16" ? Encoding.Unicode : Encoding.ASCII);
             var relay = await ToolCall.RunAsync(
-                [], ["relay", "--listen", "127.0.0.1:0", "--no-stun", "--no-refusal", "--certificate", file], isInterrupted: true);
+                [], ["relay", "--listen", "127.0.0.1:0", "--no-stun", "--no-quic-address", "--certificate", file], isInterrupted: true);
             Assert.Equal(0, relay.ExitCode);
             Assert.StartsWith("https://relay.example.org:", relay.Errors, StringComparison.Ordinal);
         }
@@ -52,13 +52,12 @@ public sealed class RelayCommandTests
         }
     }
 
-    [Theory, Slow]
-    [InlineData("--quic-address-port"), InlineData("--refusal-port")]
-    public async Task The_port_for_address_discovery_is_set_by_either_name(string option)
+    [Fact, Slow]
+    public async Task The_port_for_address_discovery_can_be_set()
     {
         using var taken = FreePorts.Silent();
         var port = $"{taken.LocalEndPoint}".Split(':')[^1];
-        await using var relay = ToolProcess.Mosaik("relay", "--listen", "127.0.0.1:0", "--no-stun", "-v", option, port);
+        await using var relay = ToolProcess.Mosaik("relay", "--listen", "127.0.0.1:0", "--no-stun", "-v", "--quic-address-port", port);
         await relay.ErrorsContainAsync(port); // the relay logs that the port is in use
     }
 

@@ -27,23 +27,15 @@ public sealed class ScriptTests
         Assert.Equal(undone is null ? [] : [$"mosaik: interrupted before {undone}"], tool.Errors.Split('\n').Skip(1));
     }
 
-    [Fact]
-    public void An_event_has_the_current_and_the_released_json_fields()
-    {
-        var json = EventsCommand.FormatJson(new EventView(1, DateTimeOffset.UnixEpoch, new NodeEvent(NodeEventKind.TakenBack), []));
-        Assert.Contains("\"kind\":\"takenBack\",\"level\":\"well\"", json, StringComparison.Ordinal);
-        Assert.Contains("\"type\":\"rolledBack\",\"health\":\"healthy\"", json, StringComparison.Ordinal);
-    }
-
     [Theory]
-    [InlineData(1, "joined", "joined"), InlineData(3, "expired", "forgotten"), InlineData(4, "unresponsive", "silent")]
-    [InlineData(5, "recovered", "back"), InlineData(12, "groupFailed", "groupEnded"), InlineData(13, "slowConsumer", "tooSlow")]
-    [InlineData(15, "clockSkew", "clocksDiffer"), InlineData(16, "networkMismatch", "otherNetwork")]
-    [InlineData(17, "identityConflict", "identityShared"), InlineData(18, "identityConflictResolved", "identityFree")]
-    public void An_event_has_its_current_and_its_former_name(int kind, string current, string former)
+    [InlineData(1, "joined"), InlineData(3, "expired"), InlineData(4, "unresponsive")]
+    [InlineData(5, "recovered"), InlineData((int)NodeEventKind.TakenBack, "rolledBack"), InlineData(12, "groupFailed"), InlineData(13, "slowConsumer")]
+    [InlineData(15, "clockSkew"), InlineData(16, "networkMismatch")]
+    [InlineData(17, "identityConflict"), InlineData(18, "identityConflictResolved")]
+    public void An_event_has_its_documented_name(int kind, string name)
     {
         var json = EventsCommand.FormatJson(new EventView(1, DateTimeOffset.UnixEpoch, new NodeEvent((NodeEventKind)kind), []));
-        Assert.EndsWith($$""","reportedBy":[],"toldBy":[],"type":"{{former}}","health":"healthy","event":"{{current}}"}""", json, StringComparison.Ordinal);
+        Assert.EndsWith($$""","reportedBy":[],"health":"healthy","event":"{{name}}"}""", json, StringComparison.Ordinal);
     }
 
     [Theory]

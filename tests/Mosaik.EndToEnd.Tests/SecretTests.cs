@@ -25,7 +25,8 @@ public sealed class SecretTests : IDisposable
 
     [Theory]
     [InlineData("latin1", Secret, "not UTF-8 text")]
-    [InlineData("utf-16", Secret, "not UTF-8 text")]
+    [InlineData("utf-16", Secret, "not UTF-8 text"), InlineData("utf-16", "ouvre-toi", "not UTF-8 text")]
+    [InlineData("latin1", "\u00EF\u00BB\u00BF" + Secret, "not UTF-8 text")] // after the byte order mark of UTF-8
     [InlineData("utf-8", "id: somebody\nsecret: " + Secret, "must contain a single line")]
     [InlineData("utf-8", "\"" + Secret + "\"\n", "quotation marks")]
     [InlineData("utf-8", "\n", "empty")]

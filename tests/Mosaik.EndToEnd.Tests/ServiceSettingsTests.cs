@@ -141,11 +141,10 @@ public sealed class ServiceSettingsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Piped_input_that_fits_neither_a_temporary_file_nor_the_heap_gets_a_message()
+    public async Task Piped_input_without_a_temporary_directory_gets_a_message()
     {
         var file = Path.Combine(_root.FullName, "input");
         await File.WriteAllBytesAsync(file, new byte[64 << 20]);
-        _variables["DOTNET_GCHeapHardLimit"] = "0x3000000"; // 48 MiB
         _variables["TMPDIR"] = _variables["TMP"] = Path.Combine(_root.FullName, "missing");
         await using var tool = ToolProcess.Mosaik(_variables, "map", "import", "texts", "-");
         await Assert.ThrowsAsync<IOException>(() => tool.FeedAsync(file)); // the command exits before it has read its input

@@ -42,38 +42,35 @@ public sealed class SingleSignOnTests : IDisposable
         Assert.Empty(_requests);
     }
 
-    // 0.2.0 skipped an SSO profile, so such a job worked with the role.
     [Theory]
-    [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "operator", "2020", "run 'aws sso login'")]
-    [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "assumed", "2020", "run 'aws sso login'")]
-    [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "forbidden", "2999", "No access")]
-    [InlineData("AWS_CONTAINER_CREDENTIALS_FULL_URI", "/container", "developer", "2999", "the store refuses the AWS SSO profile")]
-    [InlineData("AWS_EC2_METADATA_SERVICE_ENDPOINT", "", "operator", "2020", "run 'aws sso login'")]
-    public async Task The_machines_role_stands_in_for_a_profile_without_credentials(string variable, string path, string profile, string expiryYear, string cause)
+    [InlineData("operator", "2020", "expired"), InlineData("assumed", "2020", "expired")]
+    [InlineData("forbidden", "2999", "No access"), InlineData("developer", "2999", "403")]
+    public async Task A_profile_without_access_fails_with_its_reason_although_the_container_has_a_role(string profile, string expiryYear, string reason)
     {
         var token = $$"""{ "startUrl": "https://company.invalid/start", "region": "eu-west-1", "accessToken": "cached", "expiresAt": "{{expiryYear}}-01-01T00:00:00Z" }""";
-        var errors = await ListBackupAsync(token, (variables, url) =>
-        {
-            variables[variable] = url + path;
-            variables["AWS_EC2_METADATA_DISABLED"] = "false";
-            variables["AWS_PROFILE"] = profile;
-        });
+        var errors = await ListBackupAsync(token, (variables, url) => (variables["AWS_CONTAINER_CREDENTIALS_FULL_URI"], variables["AWS_PROFILE"]) = (url + "/container", profile));
 
-        Assert.Contains("the command uses the machine's role", errors, StringComparison.Ordinal);
-        Assert.Contains(cause, errors, StringComparison.Ordinal);
+        Assert.StartsWith("mosaik: the backup store fails", errors, StringComparison.Ordinal);
+        Assert.Contains(reason, errors, StringComparison.Ordinal);
+        Assert.DoesNotContain(_requests, static request => request.Contains("GET /container ", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task The_role_of_the_container_applies_without_a_profile()
+    {
+        var errors = await ListBackupAsync(cachedToken: null, static (variables, url) => (variables["AWS_CONTAINER_CREDENTIALS_FULL_URI"], variables["AWS_PROFILE"]) = (url + "/container", ""));
+
         Assert.Contains("the URL holds no backup", errors, StringComparison.Ordinal);
         Assert.Contains(_requests, static request => request.Contains("Credential=KEYOFTHEMACHINE/", StringComparison.Ordinal));
     }
 
     [Fact]
-    public async Task A_refused_profile_without_a_role_is_an_error_of_the_store()
+    public async Task A_profile_of_the_console_login_gets_the_reason_and_the_remedy()
     {
-        var errors = await ListBackupAsync(
-            """{ "startUrl": "https://company.invalid/start", "region": "eu-west-1", "accessToken": "cached", "expiresAt": "2999-01-01T00:00:00Z" }""",
-            static (variables, _) => variables["AWS_PROFILE"] = "developer");
+        var errors = await ListBackupAsync(cachedToken: null, static (variables, _) => variables["AWS_PROFILE"] = "console");
 
-        Assert.StartsWith("mosaik: the backup store fails", errors, StringComparison.Ordinal);
-        Assert.Contains("403", errors, StringComparison.Ordinal);
+        Assert.Contains("AWSSDK.Signin", errors, StringComparison.Ordinal);
+        Assert.Contains("aws configure export-credentials", errors, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -109,10 +106,7 @@ public sealed class SingleSignOnTests : IDisposable
             ("200 OK", """{ "roleCredentials": { "accessKeyId": "KEYWITHOUTACCESS", "secretAccessKey": "secret", "sessionToken": "session", "expiration": 32000000000000 } }"""),
         ["/federation/credentials", _] =>
             ("200 OK", """{ "roleCredentials": { "accessKeyId": "KEYOFTHEROLE", "secretAccessKey": "secret", "sessionToken": "session", "expiration": 32000000000000 } }"""),
-        ["/latest/meta-data/iam/info"] => ("200 OK", """{ "Code": "Success" }"""),
-        ["/latest/api/token"] => ("200 OK", "token"),
-        ["/latest/meta-data/iam/security-credentials" or "/latest/meta-data/iam/security-credentials/"] => ("200 OK", "machine"),
-        ["/container" or "/latest/meta-data/iam/security-credentials/machine"] =>
+        ["/container"] =>
             ("200 OK", """{ "Code": "Success", "AccessKeyId": "KEYOFTHEMACHINE", "SecretAccessKey": "secret", "Token": "session", "Expiration": "2999-01-01T00:00:00Z" }"""),
         ["/bucket" or "/bucket/"] => ("200 OK", ""),
         ["/bucket" or "/bucket/", _] => ("200 OK", "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"),
@@ -157,7 +151,7 @@ public sealed class SingleSignOnTests : IDisposable
         // The server is also the proxy, so that no request can leave this machine.
         var variables = Environment.GetEnvironmentVariables().Keys.Cast<string>().Where(static name => name.StartsWith("AWS_", StringComparison.Ordinal))
             .ToDictionary(static name => name, static _ => "", StringComparer.Ordinal);
-        foreach (var name in new[] { "AWS_ENDPOINT_URL_SSO", "AWS_ENDPOINT_URL_SSO_OIDC", "AWS_EC2_METADATA_SERVICE_ENDPOINT", "http_proxy", "https_proxy" })
+        foreach (var name in new[] { "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_SSO", "AWS_ENDPOINT_URL_SSO_OIDC", "AWS_EC2_METADATA_SERVICE_ENDPOINT", "http_proxy", "https_proxy" })
             variables[name] = url;
         variables["no_proxy"] = "127.0.0.1";
         variables["AWS_EC2_METADATA_DISABLED"] = "true";

@@ -139,11 +139,10 @@ public sealed class TopTests
         await events.OutputAsync(static output => output.Contains("! <second> stopped answering.", StringComparison.Ordinal), "the silence");
         var status = await UntilAsync(["status", "--json", .. options], 3, "so the process has exited");
         using var verdict = JsonDocument.Parse(status.Output);
-        Assert.Equal("<second> does not answer.", verdict.RootElement.GetProperty("sentence").GetString());
+        Assert.Equal("<second> does not answer.", verdict.RootElement.GetProperty("summary").GetString());
         var problem = verdict.RootElement.GetProperty("problems")[0];
-        Assert.All([verdict.RootElement, problem], static part => Assert.Equal(
-            ("degraded", "impaired"), (part.GetProperty("health").GetString(), part.GetProperty("level").GetString())));
-        Assert.All(["fix", "cure"], name => Assert.StartsWith("Restart <second>.", problem.GetProperty(name).GetString(), StringComparison.Ordinal));
+        Assert.All([verdict.RootElement, problem], static part => Assert.Equal("degraded", part.GetProperty("health").GetString()));
+        Assert.StartsWith("Restart <second>.", problem.GetProperty("fix").GetString(), StringComparison.Ordinal);
         await using var peers = ToolProcess.Mosaik(["peers", .. options]);
         Assert.Equal(0, await peers.ExitAsync());
         Assert.Matches($"{second.Local.Id:S} +<second> +- +- +- +- .* no answer since ", peers.Output);

@@ -33,7 +33,7 @@ public sealed class UiTests
         var own = (await first.AddressAsync()).Split('@')[0];
         while (await reader.ReadLineAsync(limit.Token) is { } line)
         {
-            if (line.Length == 0)
+            if (line is "" or "event: status")
                 continue;
             Assert.StartsWith("data: {", line, StringComparison.Ordinal);
             if (line.Contains($"\"id\":\"{own}\"", StringComparison.Ordinal))

@@ -74,7 +74,7 @@ public sealed partial class ConfigurationSchemaTests
         Assert.StartsWith($"Mosaik:{section}Unknown is not a known setting", error.Message, StringComparison.Ordinal);
         var keys = error.Message.Split("Valid settings: ")[1].TrimEnd('.').Split(", ");
 
-        Assert.Equal(keys.Except(["Stored", "MayFound"]).Order(StringComparer.Ordinal), GetProperties(definition).Select(static p => p.Key).Order(StringComparer.Ordinal));
+        Assert.Equal(keys.Order(StringComparer.Ordinal), GetProperties(definition).Select(static p => p.Key).Order(StringComparer.Ordinal));
         Assert.All(keys, key => Assert.True(IsValid(Nest($"Mosaik:{section}{key.ToUpperInvariant()}".Split(':'), "null")), key));
     }
 
@@ -82,7 +82,7 @@ public sealed partial class ConfigurationSchemaTests
     [InlineData("""{ "Logging": { "LogLevel": { "Mosaik": "Debug" } }, "Mosaik:Replicas": 3, "Mosaik": null }""")]
     [InlineData("""{ "Mosaik": { "Groups:counter:Safety": "Available", "Listen:0": "0.0.0.0:7001", "Peers": [], "Tags": [ 1, true ] } }""")]
     [InlineData("""{ "Mosaik": { "Groups": { "counter:Role": "Learner", "jobs": { "Key": 1, "Format": "json", "IgnoreLateWrites": "yes" } } } }""")]
-    [InlineData("""{ "Mosaik": { "Collections": { "shop:stock": { "Stored": true }, "shop": { "orders": { "Format": "Postcard" } } } } }""")]
+    [InlineData("""{ "Mosaik": { "Collections": { "shop:stock": { "IsStored": true }, "shop": { "orders": { "Format": "Postcard" } } } } }""")]
     [InlineData("""{ "Mosaik": { "Networks": { "eu": { "Replicas": "3", "Locks": { "Safety": "Majority:3" }, "Groups": { "counter": {} } } } } }""")]
     public void Nested_and_flattened_sections_are_valid(string json) => Assert.True(IsValid(json));
 
@@ -91,6 +91,7 @@ public sealed partial class ConfigurationSchemaTests
     [InlineData("Mdns", "\"perhaps\""), InlineData("Mdns", "2"), InlineData("Reach", "\"Everywhere\""), InlineData("StrictnessLevel", "99"), InlineData("Format", "\"Xml\"")]
     [InlineData("Listen", "7001"), InlineData("Listen", "[\"7001\"]"), InlineData("Listen", "\"localhost:7001\""), InlineData("Peers", "[{\"Host\":\"a\"}]")]
     [InlineData("ShutdownTimeout", "\"soon\""), InlineData("ShutdownTimeout", "\"2 months\""), InlineData("ShutdownTimeout", "-1"), InlineData("MemoryQuota", "50")]
+    [InlineData("ShutdownTimeout", "\"00:30\""), InlineData("Locks:QuorumHoldTime", "\"10:00\"")]
     [InlineData("Allow", "[\"Everything\"]"), InlineData("Allow", "\"TemporaryDirectory,Everything\""), InlineData("Network", "[\"shop\"]")]
     [InlineData("Locks:Safety", "\"Majority\""), InlineData("Locks:Safety", "3"), InlineData("Locks:Role", "\"Leader\""), InlineData("Locks:Format", "\"Json\"")]
     public void A_value_that_the_host_rejects_is_invalid(string key, string value)

@@ -78,7 +78,7 @@ public sealed class DataTests : IDisposable
             },
             "DataDirectory=" + _data.FullName, "Networks:apart:DataDirectory=" + Path.Combine(_data.FullName, "elsewhere"),
             "Networks:groups:Listen=127.0.0.1:0", "Networks:apart:Listen=127.0.0.1:0",
-            $"Groups:jobs:Safety=strict: {one}, {two}", "Groups:jobs:Stored=yes", "Groups:jobs:AllowBootstrap=false", "Collections:stock:Stored=false");
+            $"Groups:jobs:Safety=strict: {one}, {two}", "Groups:jobs:IsStored=yes", "Groups:jobs:AllowBootstrap=false", "Collections:stock:IsStored=false");
         await host.StartAsync();
         await Hosts.StopAsync(host);
 
@@ -87,34 +87,31 @@ public sealed class DataTests : IDisposable
         Assert.All((string[])["node", "networks/groups/node", "elsewhere/node"], name => Assert.True(File.Exists(Path.Combine(_data.FullName, name)), name));
     }
 
-    [Theory]
-    [InlineData("AllowBootstrap")]
-    [InlineData("MayFound")]
-    [InlineData("AllowBootstrap", "MayFound")]
-    public async Task Bootstrapping_is_disabled_by_the_setting_or_its_former_name(params string[] names)
+    [Fact]
+    public async Task Bootstrapping_is_disabled_by_the_setting()
     {
         (GroupOptions? group, CollectionOptions? collection) = (null, null);
         var host = Hosts.Build(
             s => s.AddMosaik("shop", Hosts.FastShutdown)
                 .AddGroup("jobs", o => group = o, GroupKey.Generate())
                 .AddMap<string, int>("stock", o => collection = o),
-            [.. names.SelectMany(static name => (string[])[$"Groups:jobs:{name}=false", $"Collections:stock:{name}=false"])]);
+            "Groups:jobs:AllowBootstrap=false", "Collections:stock:AllowBootstrap=false");
         await host.StartAsync();
         await Hosts.StopAsync(host);
 
         Assert.Equal((false, false), (group!.AllowBootstrap, collection!.AllowBootstrap));
     }
 
-    [Fact]
-    public async Task A_setting_that_contradicts_its_former_name_is_rejected()
+    [Theory, InlineData("MayFound"), InlineData("Stored")]
+    public async Task A_removed_setting_is_rejected(string name)
     {
         var host = Hosts.Build(
             static s => s.AddMosaik("shop", Hosts.FastShutdown).AddMap<string, int>("stock"),
-            "Collections:stock:AllowBootstrap=true", "Collections:stock:MayFound=false");
+            $"Collections:stock:{name}=false");
         var error = await Assert.ThrowsAsync<MosaikConfigurationException>(
             () => host.StartAsync(TestContext.Current.CancellationToken));
         await Hosts.StopAsync(host);
 
-        Assert.StartsWith("Mosaik:Collections:stock:AllowBootstrap contradicts MayFound", error.Message, StringComparison.Ordinal);
+        Assert.StartsWith($"Mosaik:Collections:stock:{name} is not a known setting", error.Message, StringComparison.Ordinal);
     }
 }

@@ -56,7 +56,7 @@ public sealed class FormatTests
                 services.AddMosaikCache();
                 services.AddDataProtection().PersistKeysToMosaik();
             },
-            "Replicas=1", "Key=" + Hosts.GroupKey, "Collections:data-protection:Stored=false");
+            "Replicas=1", "Key=" + Hosts.GroupKey, "Collections:data-protection:IsStored=false");
         await host.StartAsync();
         _ = host.Services.GetRequiredService<IDistributedCache>();
         _ = host.Services.GetRequiredService<HybridCache>();

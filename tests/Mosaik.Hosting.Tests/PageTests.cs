@@ -88,7 +88,7 @@ public sealed class PageTests
         await other.SyncWithAsync(app.Services.GetRequiredService<Network>().Local.Address);
         using var client = app.GetTestClient();
         using var events = new StreamReader(await client.GetStreamAsync("/open/events"));
-        await UntilAsync(events, "\"name\":\"audit-1\"");
+        await UntilAsync(events, "\"label\":\"audit-1\"");
         other.Abort();
         const string sentence = "audit-1 does not answer.";
         await UntilAsync(events, sentence);
@@ -97,7 +97,7 @@ public sealed class PageTests
         Assert.Equal((HealthStatus.Degraded, sentence), (check.Status, check.Description));
         Assert.Equal(HealthStatus.Healthy, (await Hosts.CheckAsync(app, "mosaik")).Status);
         using var state = JsonDocument.Parse(await client.GetStringAsync("/open/state.json"));
-        Assert.Equal(sentence, state.RootElement.GetProperty("sentence").GetString());
+        Assert.Equal(sentence, state.RootElement.GetProperty("summary").GetString());
         Assert.Contains(state.RootElement.GetProperty("nodes").EnumerateArray(), static node => node.GetProperty("label").ValueEquals("web-1"));
 
         await app.StopAsync();
@@ -107,7 +107,7 @@ public sealed class PageTests
         {
             using var patience = new CancellationTokenSource(BusyMachine.Timeout);
             while (Assert.IsType<string>(await events.ReadLineAsync(patience.Token)) is var line && !line.Contains(text, StringComparison.Ordinal))
-                Assert.True(line.Length == 0 || line.StartsWith("data: {", StringComparison.Ordinal), line);
+                Assert.True(line is "" or "event: status" || line.StartsWith("data: {", StringComparison.Ordinal), line);
         }
     }
 

@@ -40,7 +40,7 @@ public sealed class SettingsTests
     [InlineData("Peers=a:1,b:1", "Mosaik:Peers cannot be read: 'a:1,b:1' is not a peer id, which must be the 64 hexadecimal digits of an Ed25519 "
         + "public key. To connect to any node at that address without knowing its id, write dns:a:1,dns:b:1")]
     [InlineData("Groups:counter:Safety=Strict:shop-1", "Mosaik:Groups:counter:Safety cannot be read: voter 1 of Strict is not a peer id")]
-    [InlineData("Groups:counter:Stored=true", "Mosaik:Groups:counter:Stored is true, so Mosaik:DataDirectory must be set")]
+    [InlineData("Groups:counter:IsStored=true", "Mosaik:Groups:counter:IsStored is true, so Mosaik:DataDirectory must be set")]
     [InlineData("DataDirectory=\"/data\"", "Mosaik:DataDirectory cannot be read: The path is enclosed in quotation marks")]
     [InlineData("Groups:counter:Size=3", "Mosaik:Groups:counter:Size is not a known setting. Valid settings: Key, IgnoreLateWrites, Format, Safety")]
     public async Task An_invalid_setting_fails_the_start_and_is_named(string setting, string problem)
@@ -81,10 +81,10 @@ public sealed class SettingsTests
                 .AddMap<string, int>("stock", o => collection = o),
             "ShutdownTimeout=" + duration,
             "Listen= 127.0.0.1:0 ,\r",
-            "Tags=a, b,",
             "Tags:0=c,d\n",
             "Tags:1=",
             $"Peers={one}@a:1,b:2,dns:d:4,dns:e:5, {two}@c:3\r",
+            "Allow=NoPeers, NoQuorum,",
             "Mdns=Yes",
             "CongestionControl=bbr",
             "RelayToken=abc\n",
@@ -95,7 +95,8 @@ public sealed class SettingsTests
         Assert.NotNull(options);
         Assert.Equal((TimeSpan.FromSeconds(2.5), true, "abc"), (options.ShutdownTimeout, options.Mdns, options.RelayToken));
         Assert.Equal(Quic.CongestionControl.Bbr, options.CongestionControl);
-        Assert.Equal<Tag>(["a", "b", "c,d"], options.Discovery.Tags);
+        Assert.Equal(Allowances.NoPeers | Allowances.NoQuorum, options.Allow);
+        Assert.Equal<Tag>(["c,d"], options.Discovery.Tags);
         Assert.Equal([$"{one}@a:1,b:2", "dns:d:4", "dns:e:5", $"{two}@c:3"], options.Peers);
         Assert.Equal(UniqueId.From("sesame"), collection?.Secret);
     }

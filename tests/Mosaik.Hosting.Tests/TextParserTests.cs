@@ -72,15 +72,15 @@ public sealed class TextParserTests
     }
 
     [Theory]
-    [InlineData(90, "90|1m30s|1.5m|1 min 30 sec|PT1M30S|pt90s|00:01:30|90000MS")]
+    [InlineData(90, "90|1m30s|01m30s|00h01m30s|1.5m|1 min 30 sec|PT1M30S|pt90s|00:01:30|90000MS")]
     [InlineData(28 * 86_400, "28D|28 days|4w|P28D|P4W|P27DT24H|672h0m0s|28.00:00:00|28:00:00:00")]
     public void Durations_have_their_usual_spellings(int seconds, string texts) =>
         Assert.All(texts.Split('|'), text => Assert.Equal(TimeSpan.FromSeconds(seconds), DurationText.Parse(text)));
 
     [Theory]
-    [InlineData("ambiguous", "24:00:00|168:00:00|36:30:00")]
+    [InlineData("ambiguous", "24:00:00|168:00:00|36:30:00|00:30|10:00|0:5|90:00|1.12:00")]
     [InlineData("between 1 ms and 365 days", "730d|0|53w|-00:00:01|NaN")]
-    [InlineData("not a duration", "1M|P1M|p1m|P1Y|1m30|1s1m|1 000s|-1s|s|P")]
+    [InlineData("not a duration", "1M|P1M|p1m|P1Y|1m30|1s1m|1 000s|-1s|s|P|1: 30|:30")]
     public void An_invalid_duration_is_explained(string problem, string texts) => AssertRefused(problem, texts, static text => DurationText.Parse(text));
 
     [Theory]

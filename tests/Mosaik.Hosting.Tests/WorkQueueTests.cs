@@ -121,9 +121,9 @@ public sealed class WorkQueueTests
         Assert.Equal(HttpStatusCode.Forbidden, await PostAsync("/bare" + buttons[1], "http://localhost"));
         Assert.Equal(HttpStatusCode.Forbidden, await PostAsync("/jobs" + buttons[1], "http://localhost:81"));
         Assert.Equal(HttpStatusCode.BadRequest, await PostAsync("/jobs?action=remove", "http://localhost"));
-        Assert.Equal(HttpStatusCode.SeeOther, await PostAsync("/jobs" + buttons[0], "http://localhost"));
+        Assert.Equal(HttpStatusCode.OK, await PostAsync("/jobs" + buttons[0], "http://localhost"));
         await NextAsync();
-        Assert.Equal(HttpStatusCode.SeeOther, await PostAsync("/jobs" + buttons[1], "http://localhost"));
+        Assert.Equal(HttpStatusCode.OK, await PostAsync("/jobs" + buttons[1], "http://localhost"));
         Assert.Empty(queue.GetDeadLetters());
         await app.StopAsync();
 

@@ -28,13 +28,6 @@ public sealed class RelayServerTests
     };
 
     [Fact]
-    public void The_former_name_of_QuicAddressPort_sets_the_same_option()
-    {
-        Assert.Equal(7843, new RelayServerOptions { RefusalPort = 7843 }.QuicAddressPort);
-        Assert.Null(new RelayServerOptions { QuicAddressPort = null }.RefusalPort);
-    }
-
-    [Fact]
     public async Task Datagrams_reach_the_other_node_as_they_were_sent()
     {
         await using var relay = await RelayServer.StartAsync(Options);
@@ -302,6 +295,18 @@ public sealed class RelayServerTests
         await using var relay = await RelayServer.StartAsync(
             Options with { CertificateFile = certificate, KeyFile = key, TimeProvider = clock, LoggerFactory = log });
         Assert.StartsWith("The certificate expires at ", await log.NextAsync(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(6, 2, 0), InlineData(6, 0.9, 1), InlineData(90, 15, 0), InlineData(90, 13, 1), InlineData(3650, 15, 0), InlineData(3650, 13, 1)]
+    public void The_expiry_warning_starts_after_the_usual_time_of_a_renewal(int lifetimeDays, double remainingDays, int warningCount)
+    {
+        using var folder = new TemporaryFolder();
+        var (certificate, key) = folder.WriteCertificate("localhost", lifetimeDays: lifetimeDays);
+        using var read = X509CertificateLoader.LoadCertificateFromFile(certificate);
+        using var log = new Warnings();
+        new Driver.RelayCertificate(certificate, key, new FakeTimeProvider(read.NotAfter.AddDays(-remainingDays)), log).WarnAboutValidity();
+        Assert.Equal(warningCount, log.Count);
     }
 
     [Fact]

@@ -8,6 +8,8 @@ internal sealed class Warnings : ILoggerFactory, ILogger
 {
     private readonly Channel<string> _lines = Channel.CreateUnbounded<string>();
 
+    public int Count => _lines.Reader.Count;
+
     public Task<string> NextAsync() => _lines.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Timeout);
 
     public ILogger CreateLogger(string categoryName) => this;

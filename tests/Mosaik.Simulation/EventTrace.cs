@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using Mosaik.Testing;
+using System.IO.Hashing;
 
 namespace Mosaik.Simulation;
 
@@ -24,8 +24,8 @@ internal sealed class EventTrace
         BinaryPrimitives.WriteInt64LittleEndian(
             block[24..], ((long)node << 32) | (uint)(kind[0] << 16 | kind[^1] << 8 | kind.Length));
         BinaryPrimitives.WriteUInt64LittleEndian(block[32..], argument);
-        BinaryPrimitives.WriteUInt64LittleEndian(block[40..], XxHash3.Hash(bytes));
-        Hash = XxHash3.Hash(block);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[40..], XxHash3.HashToUInt64(bytes));
+        Hash = XxHash3.HashToUInt64(block);
         while (_rings.Count <= node)
             _rings.Add(new Ring());
         _rings[node].Add(new Entry(step, now, kind, argument, bytes.Length));

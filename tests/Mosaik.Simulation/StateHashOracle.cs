@@ -51,7 +51,7 @@ internal sealed class StateHashOracle(NodeWorld world)
     // The simulated plain nodes keep the bytes of values, unlike Rust nodes, so their groups can be compared too.
     private static StateHash? ComputeHash(GroupDriver driver)
     {
-        using var hasher = driver.Member.Machine.CaptureState(hasHadLegacyPeer: false);
+        using var hasher = driver.Member.Machine.CaptureState(hasHadRustPeer: false);
         return hasher is not null && hasher.TryFinish(long.MaxValue, out var hash) ? hash : null;
     }
 }

@@ -51,7 +51,7 @@ public sealed class CompletionTests
     {
         using var cancel = new CancellationTokenSource();
         cancel.Cancel();
-        var completion = new Completion();
+        var completion = new Completion<int>();
         var early = completion.WaitAsync();
         Assert.True(completion.TrySetCanceled(cancel.Token));
         var error = await Assert.ThrowsAsync<OperationCanceledException>(async () => await early);

@@ -43,7 +43,7 @@ public sealed class ContinuationChainTests
             {
                 Assert.True(input.TryRead(out var item));
                 loopThread = Environment.CurrentManagedThreadId;
-                Assert.True(output.TryPostLast(item));
+                Assert.True(TryPostLast(output, item));
                 isLoopDone = true;
             }
         }
@@ -95,7 +95,7 @@ public sealed class ContinuationChainTests
 
         static async Task<int> ForwardAsync(Mailbox<int> from, Mailbox<int> to)
         {
-            Assert.True(to.TryPostLast(await from.ReadAsync().ConfigureAwait(false)));
+            Assert.True(TryPostLast(to, await from.ReadAsync().ConfigureAwait(false)));
             return Environment.CurrentManagedThreadId;
         }
     }
@@ -112,7 +112,7 @@ public sealed class ContinuationChainTests
 
         async Task LoopAsync()
         {
-            Assert.True(output.TryPostLast(await input.ReadAsync().ConfigureAwait(false)));
+            Assert.True(TryPostLast(output, await input.ReadAsync().ConfigureAwait(false)));
             ContinuationChain.QueueSuccessor();
             Assert.True(SpinWait.SpinUntil(() => reading.IsCompleted, BusyMachine.Timeout));
         }
@@ -135,7 +135,7 @@ public sealed class ContinuationChainTests
         {
             var item = await input.ReadAsync().ConfigureAwait(false);
             foreach (var output in outputs)
-                Assert.True(output.TryPostLast(item));
+                Assert.True(TryPostLast(output, item));
         }
     }
 
@@ -144,10 +144,10 @@ public sealed class ContinuationChainTests
     {
         var output = new Mailbox<int>(1);
         var reading = output.ReadAsync().AsTask();
-        Assert.True(output.TryPostLast(3));
+        Assert.True(TryPostLast(output, 3));
         Assert.Equal(3, await reading.WaitAsync(BusyMachine.Timeout));
-        Assert.True(output.TryPostLast(4)); // no reader is waiting, so the item is queued
-        Assert.False(output.TryPostLast(5));
+        Assert.True(TryPostLast(output, 4)); // no reader is waiting, so the item is queued
+        Assert.False(TryPostLast(output, 5));
         Assert.Equal(4, await output.ReadAsync());
     }
 
@@ -161,4 +161,6 @@ public sealed class ContinuationChainTests
 
         public void Execute() => throw new NotSupportedException();
     }
+
+    private static bool TryPostLast<T>(Mailbox<T> mailbox, T item) => mailbox.PostMany([item], willAwait: true) == 1;
 }

@@ -157,25 +157,6 @@ public sealed class MailboxTests
     }
 
     [Fact]
-    public async Task Reads_all_until_completed()
-    {
-        var mailbox = new Mailbox<int>(2);
-        async Task Write()
-        {
-            for (var i = 0; i < 100; i++)
-                Assert.True(await mailbox.PostAsync(i));
-            mailbox.Complete();
-        }
-
-        var writing = Write();
-        var read = new List<int>();
-        await foreach (var item in mailbox.ReadAllAsync(TestContext.Current.CancellationToken))
-            read.Add(item);
-        await writing;
-        Assert.Equal(Enumerable.Range(0, 100), read);
-    }
-
-    [Fact]
     public void Does_not_allocate_in_steady_state()
     {
         // Covers only operations that complete synchronously. The next test measures pending waits, which are pooled.

@@ -1,23 +1,6 @@
-# The part "nodes" of eng/compat: nodes of released versions run together with those of this one.
-# - Every release: discovery, streams and a map both ways, mixed groups, and an upgrade with a rollback.
-#   The first release has no data directories, and so no upgrade of durable replicas.
-# - The releases with tables also: rolling updates both ways with a table and a queue under load, and their directories and backups.
-# - The part "contention": a rolling update and a rollback while transactions contend for hot rows.
-# - The last release without Rust 0.4 also: a rolling update and a rollback while a Rust 0.4 node tries to join (eng/scenarios/rust-rollback).
-# - The last release without feature levels: it blocks a level, and is refused after the activation.
-service=Mosaik.EndToEnd.Service
+# The parts of eng/compat in which the release's own builds of its programs run together with today's. The word "old" or "new" selects a build.
 
-# use COMMIT: builds today's service against the library of a release, and today's member too if the release can compile it.
-use() {
-    build_release "$1"
-    released=$1 old=$releases/$1/artifacts/bin
-    local project projects=()
-    [ ! -d "$releases/$1/src/Mosaik.DistributedLock" ] || projects+=("$service")
-    [ "$1" != $without_rust_4 ] || projects+=(Mosaik.EndToEnd.Member)
-    for project in "${projects[@]}"; do build_against "$1" "$project"; done
-}
-
-cli() { [ "$1" = "$new" ] && [ -n "${MOSAIK_PROGRAMS-}" ] && echo "$MOSAIK_PROGRAMS/Mosaik.Cli.dll" || echo "$1/Mosaik.Cli/release/Mosaik.Cli.dll"; }
+cli() { [ "$1" = new ] && [ -n "${MOSAIK_PROGRAMS-}" ] && echo "$MOSAIK_PROGRAMS/Mosaik.Cli.dll" || program "$1" Mosaik.Cli; }
 
 # until COMMAND...: waits for it to succeed.
 until_() {
@@ -75,12 +58,12 @@ agree() { # three rosters of three, and enough writes on every member
     done
 }
 
-# group TREE TREE TREE: three replicas write and read; in the end all of them hold the same log.
+# group BUILD BUILD BUILD: three replicas write and read; in the end all of them hold the same log.
 group() {
     local i contact=()
     for i in 1 2 3; do
         mkfifo "$dir/$i.in"
-        dotnet "${!i}/Mosaik.EndToEnd.Member/release/Mosaik.EndToEnd.Member.dll" compat-g 3 "member $i" "${contact[@]}" \
+        dotnet "$(program "${!i}" Mosaik.EndToEnd.Member)" compat-g 3 "member $i" "${contact[@]}" \
             <"$dir/$i.in" >"$dir/$i.out" 2>"$dir/$i.err" &
         pids+=($!)
         eval "exec $((i + 3))>\"$dir/$i.in\""
@@ -97,11 +80,11 @@ group() {
 
 has_sold() { [ "$(grep -c '^ack ' "$dir/$1.out")" -ge "$2" ]; }
 
-# start_contender NUMBER DIRECTORY: starts or restarts one of three replicas, with the program in that directory.
+# start_contender NUMBER BUILD: starts or restarts one of three replicas.
 start_contender() {
     local peers
     peers=$(sed -n 's/^address //p' "$dir"/[123].out)
-    dotnet "$2/Mosaik.EndToEnd.Member.dll" contend "$1" "$dir/shop/$1" $peers >"$dir/$1.out" 2>>"$dir/$1.err" &
+    dotnet "$(program "$2" Mosaik.EndToEnd.Member)" contend "$1" "$dir/shop/$1" $peers >"$dir/$1.out" 2>>"$dir/$1.err" &
     pids[$1]=$!
     until_ grep -q '^address ' "$dir/$1.out"
 }
@@ -115,61 +98,29 @@ all_sell() {
 
 # Three replicas roll to this version and back. Each must progress in every mix, and the acknowledged ids must have no gap or duplicate.
 contend() {
-    local current=$new/Mosaik.EndToEnd.Member/release former=$old/Mosaik.EndToEnd.Member/release program i
+    local version i
     rm -rf "$dir/shop" && mkdir "$dir/shop" && touch "$dir"/{1,2,3}.out
-    for i in 1 2 3; do start_contender $i "$former" || return 1; done
-    for program in "$current" "$former"; do
-        for i in 1 2 3; do all_sell && stop_contender $i && start_contender $i "$program" || return 1; done
+    for i in 1 2 3; do start_contender $i old || return 1; done
+    for version in new old; do
+        for i in 1 2 3; do all_sell && stop_contender $i && start_contender $i $version || return 1; done
     done
     all_sell && touch "$dir/shop/stop" || return 1
     for i in 1 2 3; do until_ grep -q '^stopped' "$dir/$i.out" || return 1; done
     sed -n 's/^ack //p' "$dir"/{all,1,2,3}.out | sort -n | awk '$1 != NR { exit 1 }'
 }
 
-streams() {
-    stream "$old" "$new"; verdict 'streams: released -> this' $?
-    stream "$new" "$old"; verdict 'streams: this -> released' $?
+mix_nodes() {
+    stream old new; verdict 'streams: released -> this' $?
+    stream new old; verdict 'streams: this -> released' $?
+    discover old new; verdict 'discovery: through a released node' $?
+    discover new old; verdict 'discovery: through a node of this version' $?
+    map old new; verdict 'a map: released writes, this keeps it' $?
+    map new old; verdict 'a map: this writes, released keeps it' $?
+    group old new old; verdict 'a group of released, this, released' $?
+    group new old new; verdict 'a group of this, released, this' $?
 }
 
-members() {
-    discover "$old" "$new"; verdict 'discovery: through a released node' $?
-    discover "$new" "$old"; verdict 'discovery: through a node of this version' $?
-    map "$old" "$new"; verdict 'a map: released writes, this keeps it' $?
-    map "$new" "$old"; verdict 'a map: this writes, released keeps it' $?
-    group "$old" "$new" "$old"; verdict 'a group of released, this, released' $?
-    group "$new" "$old" "$new"; verdict 'a group of this, released, this' $?
-}
-
-has_tables() { git merge-base --is-ancestor $without_levels "$released"; }
-
-# run_test NAME DIRECTORY ARGUMENT...: runs the selected end-to-end tests, of which there must be at least one.
-run_test() {
-    dotnet "$2/Mosaik.EndToEnd.Tests.dll" -noLogo -noColor "${@:3}" >"$dir/test.log" 2>&1 \
-        && grep -q 'Total: [1-9]' "$dir/test.log" || { cat "$dir/test.log" && false; }
-    verdict "$1" $?
-    list_skips "$dir/test.log"
-}
-
-# deployed NAME METHOD: runs a test of DeploymentTests, which operates three durable replicas.
-deployed() {
-    ! has_tables || local -x MOSAIK_RELEASED_CLI=$(cli "$old")
-    MOSAIK_RELEASED_SERVICE=$old/$service/release/$service.dll run_test "$1" "$new/Mosaik.EndToEnd.Tests/release" -method "*.$2"
-}
-
-beside_rust() {
-    local member=Mosaik.EndToEnd.Member/release/Mosaik.EndToEnd.Member.dll code=0
-    eng/scenarios/rust-rollback "$old/$member" "$new/$member" >"$dir/rust.log" 2>&1 || { code=1 && cat "$dir/rust.log"; }
-    { [ $code -eq 0 ] && grep '^skip  ' "$dir/rust.log"; } || verdict 'upgrade and rollback beside Rust 0.4' $code
-}
-
-feature_levels() { deployed 'a feature level and a late learner' Released_members_block_a_feature_level_and_are_refused_after_it; }
-
-# run_nodes COMMIT
-run_nodes() {
-    use "$1"
-    streams
-    members
-    [ "$1" != $without_rust_4 ] || beside_rust
-    [ ! -d "$old/$service" ] || deployed 'durable replicas: upgrade and rollback' An_upgrade_and_a_rollback_lose_no_write
-    ! has_tables || deployed 'directories and backups' Released_directories_and_backups_open_whole
+# deploy NAME METHOD: runs a test of DeploymentTests, which operates durable replicas.
+deploy() {
+    MOSAIK_RELEASED_SERVICE=$(program old Mosaik.EndToEnd.Service) run_tests "$1" dotnet "$(program new Mosaik.EndToEnd.Tests)" -method "*.$2"
 }

@@ -196,9 +196,6 @@ async function testSeeks() {
   check(!await page.locator('#item-list').count() && !(await page.textContent('.pager')).includes('found'), 'a slow search hides the previous result');
   await request.continue();
   await waitFor('.pager', '0 found');
-
-  await page.route(/key=Monday/, route => route.fulfill({ json: { count: 1, from: 0, columns: ['key'], rows: [{ cells: ['1'] }] } }), { times: 1 });
-  await visit('data?collection=shifts&key=Monday', '.alert', 'older Mosaik version');
 }
 
 async function testJobSelection() {

@@ -134,7 +134,7 @@ async function manyNodes(browser, faults) {
   const used = async () => (await session.send('SystemInfo.getProcessInfo')).processInfo.reduce((all, one) => all + one.cpuTime, 0);
   let feed;
   const server = createServer((request, answer) => request.url === '/events'
-    ? (feed = answer.writeHead(200, { 'Content-Type': 'text/event-stream' })).write(`data: ${messages[0]}\n\n`)
+    ? (feed = answer.writeHead(200, { 'Content-Type': 'text/event-stream' })).write(`event: status\ndata: ${messages[0]}\n\n`)
     : answer.writeHead(200, { 'Content-Type': 'text/html' }).end(pageHtml)).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const page = await openPage(browser, `http://127.0.0.1:${server.address().port}/#nodes`, faults);
@@ -142,13 +142,13 @@ async function manyNodes(browser, faults) {
   await pause(2000);
   const [before, began] = [await used(), Date.now()];
   for (const message of messages.slice(1)) {
-    feed.write(`data: ${message}\n\n`);
+    feed.write(`event: status\ndata: ${message}\n\n`);
     await pause(500);
   }
   const share = (await used() - before) / (Date.now() - began) * 1e5, average = messages.join('').length / messages.length;
   check(share < 5, `200 nodes: the browser takes ${share.toFixed(1)} % of a core`);
   check(average < 20_000, `200 nodes: a message has ${Math.round(average)} bytes on average`);
-  const alive = setInterval(() => feed.write('data: {}\n\n'), 500);
+  const alive = setInterval(() => feed.write('event: status\ndata: {}\n\n'), 500);
   await examine(page, '200');
   clearInterval(alive);
   await page.close();

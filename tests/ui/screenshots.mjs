@@ -59,7 +59,7 @@ for (const [section, link, text, name] of [['Data', 'Hot key', 'Most contended k
   if (name === 'function') {
     // The graph samples the rate of the last 2 s every 5 s. The callers soon avoid the handler, so the next sample is taken while it still fails.
     await others[0].post('sickness', {});
-    await second.waitForFunction(() => cluster.functions.some(row => row.failures > 0), null, { polling: 50 });
+    await second.waitForFunction(() => cluster.functions.some(row => row.failedPerSecond > 0), null, { polling: 50 });
     await second.evaluate(() => { feed.sampledAt = cluster.at - SAMPLE_INTERVAL_MS; appendSamples(); render(); });
   }
   await second.getByText(text, { exact: true }).waitFor();

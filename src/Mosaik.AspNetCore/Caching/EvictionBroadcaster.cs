@@ -11,20 +11,6 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.Caching;
 
-/// <summary>The kind of an invalidation message. A message consists of this letter followed by the key or tag.</summary>
-/// <remarks>The output cache uses only <see cref="Tag"/>. The other kinds belong to the hybrid cache.</remarks>
-internal enum InvalidationKind
-{
-    /// <summary>A key was removed.</summary>
-    Key = 'k',
-
-    /// <summary>A key has a new value, or an outdated value that reached the L2 cache late has been removed again.</summary>
-    Replaced = 'r',
-
-    /// <summary>A tag was removed.</summary>
-    Tag = 't',
-}
-
 /// <summary>
 /// Exchanges the tag evictions of an output cache with the other servers. If broadcast messages were lost (a gap), the whole cache must be
 /// evicted. To avoid regenerating all responses simultaneously, each entry is tagged with one of 16 shards, and the shards are evicted one
@@ -32,6 +18,8 @@ internal enum InvalidationKind
 /// </summary>
 internal sealed partial class EvictionBroadcaster : IAsyncDisposable
 {
+    private const char TagPrefix = 't'; // a message consists of this letter and the tag
+
     private static readonly TimeSpan InvalidationSpread = TimeSpan.FromSeconds(5);
 
     // Each tag is wrapped in an array, so that WithShardTag need not allocate for an entry without other tags.
@@ -98,7 +86,7 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
     {
         try
         {
-            await _broadcast.SendAsync((char)InvalidationKind.Tag + tag, CancellationToken.None).ConfigureAwait(false);
+            await _broadcast.SendAsync(TagPrefix + tag, CancellationToken.None).ConfigureAwait(false);
         }
         catch (ChannelClosedException)
         {
@@ -112,7 +100,7 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         {
             await foreach (var message in _broadcast.WithCancellation(CancellationToken.None).ConfigureAwait(false))
             {
-                if (!message.IsGap && message.Datum is [(char)InvalidationKind.Tag, .. var tag])
+                if (!message.IsGap && message.Datum is [TagPrefix, .. var tag])
                 {
                     await ApplyEvictionAsync(tag).ConfigureAwait(false);
                     continue;

@@ -96,7 +96,7 @@ internal sealed class HubClients(Broadcast<HubDatum> broadcast)
             delivery.SendTo(_connections);
         for (var i = 0; i < message.Targets.Count; i++)
         {
-            var target = HubNames.Normalize(message.Targets[i]); // hashes an overlong or malformed name; earlier releases skip this
+            var target = HubNames.Normalize(message.Targets[i]); // hashes an overlong or malformed name
             if (message.Kind == HubDatumKind.Connections && _connections.TryGetValue(target, out var client))
                 delivery.SendTo(client);
             else if (message.Kind == HubDatumKind.Groups && _groups.TryGetValue(target, out var members))

@@ -1,4 +1,7 @@
 using System.CommandLine;
+using Amazon.Runtime;
+using Amazon.SSO;
+using Azure;
 using Mosaik.Backups.Driver;
 using Mosaik.Backups.Protocol;
 using Mosaik.Cli.Cluster;
@@ -13,6 +16,9 @@ namespace Mosaik.Cli.Backups;
 /// <summary><c>mosaik backup list</c> and <c>verify</c>, which read a continuous backup without a running cluster.</summary>
 internal static class BackupCommands
 {
+    private const string AwsProfileAdvice = "; with an SSO profile, run 'aws sso login'; with a profile of 'aws login', "
+        + "set the variables that 'aws configure export-credentials --format env' prints";
+
     public static readonly Argument<string> Url =
         GroupCommands.CreateNonEmptyArgument("URL", "The value of Mosaik:Backup, such as file:///backups/shop or s3://bucket/shop.");
 
@@ -79,24 +85,27 @@ internal static class BackupCommands
             var location = BackupLocation.Parse(parseResult.GetRequiredValue(Url));
             if (location.Time is not null)
                 throw new UsageException("the URL must not have a time");
-            var singleSignOn = location.Url.Scheme == "s3" ? SingleSignOn.AddRoleFallback(parseResult.InvocationConfiguration.Error) : null;
             using var client = BackupClient.Open(location, Key.ReadValue(parseResult), PreviousKey.ReadValue(parseResult));
-            if (singleSignOn is not null)
-                await singleSignOn.CheckAccessAsync(client, cancellation);
             await read(new BackupReader(client));
         }
         catch (FormatException error)
         {
             throw new UsageException(error.Message);
         }
-        catch (BackupException error) when (error.InnerException is { } cause && SingleSignOn.IsLoginError(cause))
-        {
-            throw new ToolException(SingleSignOn.LoginRemedy);
-        }
         catch (BackupException error) when (error.InnerException is { } cause)
         {
-            throw new ToolException($"{error.Message}: {cause.Message.Split('\n')[0].Trim()}");
+            // The AWS SDK throws these two types if it cannot get credentials.
+            var advice = cause is AmazonClientException or AmazonSSOException ? AwsProfileAdvice : "";
+            throw new ToolException($"{error.Message}: {DescribeCause(cause)}{advice}");
         }
+    }
+
+    // An SDK lists its reasons in further lines and inner exceptions. Only Azure's responses continue with their headers instead.
+    private static string DescribeCause(Exception cause)
+    {
+        var lines = cause.Message.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        var text = string.Join(' ', cause is RequestFailedException ? lines.Take(1) : lines);
+        return cause.InnerException is { } inner && DescribeCause(inner) is var reason && !text.Contains(reason, StringComparison.Ordinal) ? $"{text} ({reason})" : text;
     }
 
     private static IEnumerable<string[]> CreateRows(BackedUpGroup group, bool repeatsBytes)

@@ -121,8 +121,6 @@ internal static class BackupRestoreCommand
         yield return plan.HasBarrier
             ? "All these groups are unavailable until the last one is restored. If the command is interrupted, run it again, or pass --undo."
             : "Each group is unavailable while its members copy the restored data.";
-        if (plan is { HasBarrier: false, Selected.Count: > 1 })
-            yield return "A member runs an earlier version, so restored groups serve beside old ones, which can lose jobs. Finish the upgrade, or stop the traffic and the workers first.";
         yield return "Do not restart or deploy replicas before the command has finished.";
     }
 }

@@ -21,18 +21,15 @@ internal sealed record BenchResult(
         using var document = JsonDocument.Parse(line);
         var root = document.RootElement;
         return new BenchResult(
-            root.GetProperty("datums").GetInt64(), ReadDouble("seconds"), ReadDouble("rate"), ReadDouble("megabytesPerSecond"),
+            root.GetProperty("messages").GetInt64(), ReadDouble("seconds"), ReadDouble("rate"), ReadDouble("megabytesPerSecond"),
             ReadDouble("receiverCpuUs"), ReadDouble("p50Us"), ReadDouble("p99Us"), ReadDouble("maxUs"));
 
         double ReadDouble(string name) => root.GetProperty(name).GetDouble();
     }
 
-    /// <summary>
-    /// Formats the result as a JSON object. Latencies are included only if the sender and receiver share a clock. <see cref="JsonLine"/>
-    /// expands the key "bench.messages" to two fields: "messages", and its former name "datums", which <see cref="Parse"/> reads.
-    /// </summary>
+    /// <summary>Formats the result as a JSON object. Latencies are included only if the sender and receiver share a clock.</summary>
     public string ToJson(double? senderCpuUs, bool isSameHost) => JsonLine.Format(
-        ("bench.messages", Messages), ("seconds", Seconds), ("rate", Rate), ("megabytesPerSecond", MegabytesPerSecond),
+        ("messages", Messages), ("seconds", Seconds), ("rate", Rate), ("megabytesPerSecond", MegabytesPerSecond),
         ("senderCpuUs", senderCpuUs), ("receiverCpuUs", ReceiverCpuUs),
         ("p50Us", isSameHost ? P50Us : null), ("p99Us", isSameHost ? P99Us : null), ("maxUs", isSameHost ? MaxUs : null));
 

@@ -86,7 +86,7 @@ internal static class ClusterRecoverCommand
 
     private static async Task<GroupRecovery> CompareWithBackupAsync(ClusterSession session, GroupRecovery recovery, CancellationToken cancellation)
     {
-        if (recovery.Blocker is not null || !recovery.Member.HasFlag(MemberReportFlags.SupportsHolds) || session.Context.ParseResult.GetValue(IgnoreBackupOption))
+        if (recovery.Blocker is not null || session.Context.ParseResult.GetValue(IgnoreBackupOption))
             return recovery;
         var (backup, refusal) = await session.Client.PlanRecoveryAsync(recovery.Member, cancellation);
         return recovery with { Backup = backup, BackupRefusal = refusal };

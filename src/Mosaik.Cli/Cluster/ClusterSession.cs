@@ -1,6 +1,7 @@
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Databases;
 using Mosaik.Cli.DataDirectories;
+using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Driver.Operations;
@@ -52,12 +53,13 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
         var groups = responses.SelectMany(static response => response ?? []).GroupBy(static member => member.Group)
             .Where(IsSelected)
             .Select(static members => members.ToArray()).OrderBy(static members => members[0].DisplayName, StringComparer.Ordinal).ToList();
-        if (groups.Count == 0 && TablePath.Parse(group ?? "") is { } path
+        if (groups.Count == 0 && group is { } table && TablePath.Parse(table) is { } path
             && responses.SelectMany(static response => response ?? []).Any(member => IsDatabase(member, path)))
         {
             throw new ToolException(
                 $"'{path.Database}' is a database, and this command applies to all of its tables together; pass '{path.Database}', or restore the rows of one table "
-                + $"with 'mosaik backup export URL {group} FILE --to TIME' and 'mosaik table import {group} FILE --only-missing'");
+                + $"with 'mosaik backup export --to TIME {CommandAdvice.FormatArguments("URL", table, "FILE")}' "
+                + $"and 'mosaik table import --only-missing {CommandAdvice.FormatArguments(table, "FILE")}'");
         }
 
         if (groups.Count == 0 && group is not null)
@@ -114,13 +116,13 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
         if (member.KeyFingerprint is not null && FindGroupKey(member) is null)
             return "its secret is missing or wrong; pass --collection-secret-file or --group-key-file";
 
-        // A running member that did not respond makes the change unsafe. It may be part of a quorum, hold newer writes, or run an older
-        // Mosaik version that would not adopt the repaired log.
+        // A running member that did not respond makes the change unsafe, because it may be part of a quorum or hold newer writes.
+        if (context.Network.Local.Faults.UnsupportedPeer is { } refused)
+            return $"the node {refused.Target} {ContactFault.ReleaseCause}; upgrade that node, or stop it";
         var groupPeers = context.Network.Discovery.Catalog.PeersOf(member.Group);
         if (groupPeers.FirstOrDefault(peer => _unresponsiveNodes.Contains(peer.Id)) is not { } unresponsivePeer)
             return null;
-        return $"its member {GetNodeName(unresponsivePeer.Id)} is running, but is unreachable, has an earlier version or has SharesStatus disabled; "
-            + "correct that, or stop it";
+        return $"its member {GetNodeName(unresponsivePeer.Id)} is running, but is unreachable or has SharesStatus disabled; correct that, or stop it";
     }
 
     public ValueTask DisposeAsync() => _watcher.DisposeAsync();

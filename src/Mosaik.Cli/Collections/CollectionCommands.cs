@@ -160,6 +160,8 @@ internal static class CollectionCommands
             CsvOptions.AddTo(command, verb == Export ? CsvOptions.TableExportOptions : CsvOptions.ImportOptions);
         foreach (var option in verb == Import ? ItemImport.GetOptions(isTable: kind == "table") : [])
             command.Options.Add(option);
+        if (verb.StoresItem)
+            command.Options.Add(ReplicaCheck.UncheckedOption);
         if (verb == Dump)
             command.Options.Add(SearchOption);
         if (verb == Export)
@@ -264,8 +266,13 @@ internal static class CollectionCommands
         // Run the verb.
         var printer = new CollectionPrinter(context, title, collection);
         var values = Array.ConvertAll(arguments, a => parseResult.GetRequiredValue(a));
+        var replica = parseResult.GetValue(ReplicaCheck.UncheckedOption) || shape.HasOnlyBuiltInTypes
+            ? null
+            : new ReplicaCheck(context.Network, collection.Reader, import is null ? "nothing was written" : "nothing was imported");
+        if (verb.StoresItem && replica is not null && layout is not null) // the CLI and Rust nodes describe no types, and cannot check any
+            await replica.RequireReadableAsync(collection.EncodeItem(shape, values), cancellation).ConfigureAwait(false);
         if (import is not null)
-            await import.RunAsync(collection, shape, layout, cancellation).ConfigureAwait(false);
+            await import.RunAsync(replica, collection, shape, layout, cancellation).ConfigureAwait(false);
         else if (verb.IsWrite)
             await collection.WriteAsync(verb.Name, values, cancellation).ConfigureAwait(false);
         else if (verb == Watch)
@@ -423,6 +430,8 @@ internal static class CollectionCommands
     private sealed record Verb(string Name, string Description, string[] Arguments)
     {
         public bool IsWrite { get; init; }
+
+        public bool StoresItem => Name is "set" or "add" or "push";
 
         public Argument<string>? FileArgument { get; init; }
     }

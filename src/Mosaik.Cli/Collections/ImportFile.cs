@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text;
 
 namespace Mosaik.Cli.Collections;
@@ -14,12 +13,12 @@ internal sealed class ImportFile(Stream content, string displayName) : IDisposab
 
     private const int MaxFileBytes = 1024 * 1024 * 1024, BlockBytes = 64 * 1024;
 
+    /// <summary>Replaces invalid bytes with noncharacters. An exception could not name their line, and U+FFFD occurs in exported text.</summary>
+    public static DecoderFallback InvalidBytes { get; } = new DecoderReplacementFallback("\ufdd0\ufdef\ufdd1\ufdee");
+
     public string DisplayName => displayName;
 
-    /// <summary>Whether the file starts with a byte order mark. It is known once the file has been read.</summary>
-    public bool HasByteOrderMark { get; private set; }
-
-    /// <summary>Opens a file, or stdin if the path is "-". The input must be UTF-8, or UTF-16 with a byte order mark.</summary>
+    /// <summary>Opens a file, or stdin if the path is "-".</summary>
     public static async Task<ImportFile> OpenAsync(string path, CancellationToken cancellation)
     {
         if (path != "-" && !File.Exists(path))
@@ -30,7 +29,7 @@ internal sealed class ImportFile(Stream content, string displayName) : IDisposab
             if (!content.CanSeek)
             {
                 await using var pipe = content;
-                content = CreateTemporaryStream();
+                content = CreateTemporaryFile(displayName);
                 var block = new byte[BlockBytes];
                 while (content.Position <= MaxFileBytes && await pipe.ReadAsync(block, cancellation).ConfigureAwait(false) is > 0 and var length)
                     await content.WriteAsync(block.AsMemory(0, length), cancellation).ConfigureAwait(false);
@@ -40,54 +39,48 @@ internal sealed class ImportFile(Stream content, string displayName) : IDisposab
                 ? new ImportFile(content, displayName)
                 : throw new ToolException($"{displayName} is larger than 1 GiB; split it at line ends and import the parts; nothing was imported");
         }
-        catch (Exception error)
+        catch
         {
             await content.DisposeAsync().ConfigureAwait(false);
-            if (error is OutOfMemoryException)
-                throw new ToolException($"{displayName} does not fit in memory, and no temporary file can be created; set TMPDIR to a writable directory; nothing was imported");
             throw;
         }
     }
 
-    /// <summary>
-    /// Enumerates the lines as UTF-8 bytes. A line's memory is valid only until the next line is read. A line that exceeds
-    /// <see cref="MaxLineBytes"/> may be truncated, but remains longer than the limit so that the caller can reject it.
-    /// </summary>
-    /// <exception cref="DecoderFallbackException">The file is not valid UTF-16.</exception>
-    public IEnumerable<ReadOnlyMemory<byte>> ReadLines()
+    /// <summary>Returns a part of a line, unless the reader from <see cref="OpenText"/> has replaced invalid bytes in it.</summary>
+    public string RequireText(StreamReader reader, string text, long line) =>
+        !text.Contains(((DecoderReplacementFallback)reader.CurrentEncoding.DecoderFallback).DefaultString, StringComparison.Ordinal) ? text : throw new ToolException(
+            $"line {line} of {displayName}: the text is not valid {reader.CurrentEncoding.WebName.ToUpperInvariant()}; save the file as UTF-8, or pass the encoding "
+            + "of a CSV file, such as --encoding windows-1252 for Excel in Western Europe and America; nothing was imported");
+
+    /// <summary>Enumerates the lines as UTF-8 bytes, with their numbers. The caller must reject a line that exceeds <see cref="MaxLineBytes"/>, because it is truncated.</summary>
+    public IEnumerable<(int Line, ReadOnlyMemory<byte> Json)> ReadLines()
     {
-        // A file without any LF is assumed to end its lines with CR.
-        var separator = ReadBlocks().Any(static block => block.Span.Contains((byte)'\n')) ? (byte)'\n' : (byte)'\r';
-        var line = new ArrayBufferWriter<byte>();
-        foreach (var block in ReadBlocks())
+        using var reader = OpenText(encoding: null);
+        var line = new StringBuilder();
+        for (var number = 1; !reader.EndOfStream; number++, line.Clear())
         {
-            var remainder = block;
-            while (remainder.Span.IndexOf(separator) is >= 0 and var end)
-            {
-                line.Write(remainder.Span[..end]);
-                yield return line.WrittenMemory;
-                line.ResetWrittenCount();
-                remainder = remainder[(end + 1)..];
-            }
-
-            if (line.WrittenCount <= MaxLineBytes)
-                line.Write(remainder.Span);
+            // StreamReader.ReadLine has no limit, so a file of one line could take the memory of a replica in the same container.
+            int next;
+            while ((next = reader.Read()) is not (-1 or '\r' or '\n') && line.Length <= MaxLineBytes)
+                line.Append((char)next);
+            if (next == '\r' && reader.Peek() == '\n')
+                _ = reader.Read();
+            yield return (number, Encoding.UTF8.GetBytes(RequireText(reader, line.ToString(), number)));
         }
-
-        yield return line.WrittenMemory;
     }
 
-    /// <summary>Reads the file from its start as text. The reader throws <see cref="DecoderFallbackException"/> for invalid bytes.</summary>
-    /// <param name="encoding">The encoding of a file without a byte order mark, or null for UTF-8.</param>
-    public TextReader OpenText(Encoding? encoding)
+    /// <summary>Reads the file from its start as text.</summary>
+    /// <param name="encoding">The encoding of a file without a byte order mark, with the fallback <see cref="InvalidBytes"/>, or null for UTF-8.</param>
+    public StreamReader OpenText(Encoding? encoding)
     {
-        var detected = SkipByteOrderMark();
-        return new StreamReader(content, content.Position == 0 ? encoding ?? detected : detected, detectEncodingFromByteOrderMarks: false, BlockBytes, leaveOpen: true);
+        content.Position = 0;
+        encoding ??= Encoding.GetEncoding("utf-8", EncoderFallback.ExceptionFallback, InvalidBytes);
+        return new(content, encoding, detectEncodingFromByteOrderMarks: true, BlockBytes, leaveOpen: true);
     }
 
     public void Dispose() => content.Dispose();
 
-    private static Stream CreateTemporaryStream()
+    private static FileStream CreateTemporaryFile(string displayName)
     {
         try
         {
@@ -99,28 +92,7 @@ internal sealed class ImportFile(Stream content, string displayName) : IDisposab
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return new MemoryStream(); // a container may have no writable directory
+            throw new ToolException($"{displayName} cannot be copied to a temporary file ({error.Message.TrimEnd('.')}); set TMPDIR to a writable directory; nothing was imported");
         }
-    }
-
-    private Encoding SkipByteOrderMark()
-    {
-        var start = new byte[3];
-        content.Position = 0;
-        _ = content.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
-        var isUtf16 = start is [0xff, 0xfe, _] or [0xfe, 0xff, _];
-        content.Position = isUtf16 ? 2 : start is [0xef, 0xbb, 0xbf] ? 3 : 0;
-        HasByteOrderMark = content.Position > 0;
-        return isUtf16
-            ? new UnicodeEncoding(bigEndian: start[0] == 0xfe, byteOrderMark: false, throwOnInvalidBytes: true)
-            : new UTF8Encoding(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
-    }
-
-    private IEnumerable<ReadOnlyMemory<byte>> ReadBlocks()
-    {
-        var block = new byte[BlockBytes];
-        using var transcoded = SkipByteOrderMark() is UnicodeEncoding utf16 ? Encoding.CreateTranscodingStream(content, utf16, Encoding.UTF8, leaveOpen: true) : null;
-        while ((transcoded ?? content).Read(block) is > 0 and var length)
-            yield return block.AsMemory(0, length);
     }
 }

@@ -1,7 +1,5 @@
-using System.Globalization;
 using System.IO.Hashing;
-using System.Runtime.InteropServices;
-using Mosaik.Cli.Values;
+using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Tables.Protocol;
 
@@ -23,15 +21,15 @@ internal sealed class ImportGrowth
     /// <summary>The growth if a table compresses none of its rows.</summary>
     public long UncompressedBytes { get; private set; }
 
-    /// <summary>Counts an item that has no key.</summary>
-    public void Add(int bytes) => Add(bytes, bytes);
-
-    /// <summary>Counts an item that replaces the previous item with its key, which is in the file or has <paramref name="storedBytes"/>.</summary>
-    public void Add<TKey>(TKey key, int bytes, int storedBytes)
+    /// <summary>Counts an item of a collection other than a table. <paramref name="keyPart"/> is negative for a single value, and for a list, which is empty.</summary>
+    public void AddItem(byte[][] parts, int keyPart, Tree<StoredItem> items)
     {
-        var hash = XxHash3.HashToUInt64(key is RawBytes raw ? raw.Bytes.Span : MemoryMarshal.AsBytes(Convert.ToString(key, CultureInfo.InvariantCulture).AsSpan()));
-        Add(bytes - _sizes.GetValueOrDefault(hash, storedBytes));
-        _sizes[hash] = bytes;
+        var stored = keyPart < 0 ? (items.Count > 0 ? items[0] : null) : items.TryFind(new KeyProbe(parts[keyPart]), out var found) ? found : null;
+        var bytes = parts.Sum(static part => Math.Max(sizeof(long), part.Length));
+        var previous = stored is null ? 0 : Enumerable.Range(0, parts.Length).Sum(i => Math.Max(sizeof(long), stored.GetPart(i).Length));
+        if (keyPart >= 0 && XxHash3.HashToUInt64(parts[keyPart]) is var hash)
+            (previous, _sizes[hash]) = (_sizes.GetValueOrDefault(hash, previous), bytes); // the file may repeat a key
+        Add(bytes - previous, bytes - previous);
     }
 
     /// <summary>Counts a table's row, which replaces <paramref name="stored"/> unless that is null.</summary>

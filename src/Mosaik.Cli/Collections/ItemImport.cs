@@ -1,9 +1,9 @@
 using System.CommandLine;
-using System.Text;
 using System.Text.Json;
 using Mosaik.Cli.Csv;
 using Mosaik.Codecs.Json;
 using Mosaik.Collections;
+using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Protocol;
@@ -25,13 +25,11 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         Description = "Adds only the rows whose keys do not exist. Default: the import also replaces existing rows.",
     };
 
-    private static readonly Option<bool> UncheckedOption = new("--unchecked")
-    {
-        Description = "Also stores JSON values that do not fit the members' type, such as exported values of another release. The application may be unable to read them.",
-    };
-
     private readonly TextWriter _stderr = parseResult.InvocationConfiguration.Error;
+    private readonly Dictionary<int, string> _unreadableLines = [];
     private CsvImport? _csv;
+    private ReplicaCheck? _replica;
+    private Action<byte[][]>? _countItem;
     private SharedMemoryLimit.ImportCheck? _memory;
     private int _processedCount, _line;
     private bool _isWriting;
@@ -40,25 +38,23 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
 
     public bool AddsOnlyMissing { get; } = parseResult.GetValue(OnlyMissingOption);
 
-    public bool IsCsvExport => _csv is { IsExport: true };
-
-    /// <summary>The columns whose null in the current row needs a check.</summary>
-    public CsvColumn[] NullColumns => _csv is { NullColumns: [_, ..] columns } && !parseResult.GetValue(UncheckedOption) ? columns : [];
-
     /// <summary>Counts what the checked items add. Null outside a replica, and after the check.</summary>
     public ImportGrowth? Growth { get; private set; }
 
     /// <summary>The number of rows with each <see cref="RowEffect"/>, or null unless the collection is a table.</summary>
     public int[]? Effects { get; set; }
 
-    public static Option[] GetOptions(bool isTable) => isTable ? [DryRunOption, OnlyMissingOption, UncheckedOption] : [UncheckedOption];
+    public static Option[] GetOptions(bool isTable) => isTable ? [DryRunOption, OnlyMissingOption, ReplicaCheck.UncheckedOption] : [ReplicaCheck.UncheckedOption];
 
     /// <summary>Imports the file, and prints the result.</summary>
-    public async Task RunAsync(TextCollection collection, CollectionShape shape, Layout? layout, CancellationToken cancellation)
+    public async Task RunAsync(ReplicaCheck? replica, TextCollection collection, CollectionShape shape, Layout? layout, CancellationToken cancellation)
     {
-        (shape.Types[^1] as RawType)?.KeepsUnfitJson = parseResult.GetValue(UncheckedOption);
+        (shape.Types[^1] as RawType)?.KeepsUnfitJson = parseResult.GetValue(ReplicaCheck.UncheckedOption);
+        _replica = replica;
         _memory = SharedMemoryLimit.BeginImport(parseResult, IsDryRun);
         Growth = _memory is null ? null : new();
+        var keyPart = Array.FindIndex(shape.Kind.Roles, static role => role is "key" or "element");
+        _countItem = Growth is null ? null : parts => Growth.AddItem(parts, keyPart, collection.Reader.State.Items);
         try
         {
             _csv = CsvOptions.Read(parseResult) is { } options ? new CsvImport(file, new(shape, layout), options, _stderr) : null;
@@ -86,27 +82,35 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         int Count(RowEffect effect) => Effects?[(int)effect] ?? 0;
     }
 
-    /// <summary>Checks all lines, and writes their items in order. <paramref name="readItem"/> throws <see cref="FormatException"/> for an invalid item.</summary>
-    /// <remarks><paramref name="countItem"/> counts an item's stored size, which its line may far exceed.</remarks>
-    public Task RunAsync<TItem>(
-        string[] fields, Func<JsonElement, TItem> readItem, Action<ImportGrowth, TItem> countItem, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
+    /// <summary>Refuses a line whose item the application cannot read. A table calls this method only for the rows that it writes.</summary>
+    public void RequireReadable(int line)
     {
-        return RunAsync(fields, (json, _) => readItem(json), CountBatch, writeBatch, cancellation);
+        if (_unreadableLines.TryGetValue(line, out var problem))
+            throw new RefusedRowException(line, $"the application cannot read the item: {problem.TrimEnd('.')}; correct the line{_csv?.Advice}, {ReplicaCheck.Escape}");
+    }
 
-        void CountBatch(List<TItem> items)
+    /// <summary>Checks all lines, and writes their items in order. <paramref name="readItem"/> throws <see cref="FormatException"/> for an invalid item.</summary>
+    public Task RunAsync<TItem>(
+        string[] fields, Func<JsonElement, TItem> readItem, Func<TItem, byte[][]> encode, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
+    {
+        return RunAsync(fields, (json, _) => readItem(json), encode, CheckBatch, writeBatch, cancellation);
+
+        void CheckBatch(List<TItem> items)
         {
-            if (Growth is { } growth)
-                items.ForEach(item => countItem(growth, item));
+            foreach (var line in _unreadableLines.Keys.Order())
+                RequireReadable(line);
+            items.ForEach(item => _countItem?.Invoke(encode(item)));
         }
     }
 
     /// <summary>Also passes the line to <paramref name="readItem"/>, and each batch to <paramref name="checkBatch"/> before the first write.</summary>
     /// <remarks><paramref name="checkBatch"/> adds its items to <see cref="Growth"/>.</remarks>
     public async Task RunAsync<TItem>(
-        string[] fields, Func<JsonElement, int, TItem> readItem, Action<List<TItem>> checkBatch, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
+        string[] fields, Func<JsonElement, int, TItem> readItem, Func<TItem, byte[][]> encode, Action<List<TItem>> checkBatch,
+        Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
     {
         // The validation pass retains only the last batch. If the input has several batches, it is parsed a second time for writing.
-        (int Line, List<TItem> Items)[] lastBatch = []; // empty, or one batch
+        (List<int> Lines, List<TItem> Items)[] lastBatch = []; // empty, or one batch
         var totalCount = 0;
         try
         {
@@ -114,16 +118,14 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
             {
                 lastBatch = [batch];
                 totalCount += batch.Items.Count;
+                if (_replica is not null)
+                    await FindUnreadableLinesAsync(_replica, batch.Lines.Zip(batch.Items.Select(encode)), cancellation).ConfigureAwait(false);
                 checkBatch(batch.Items);
                 if (Growth is not null)
                     _memory?.Check(Growth.CompressedBytes, Growth.UncompressedBytes, $"up to line {_line} of {file.DisplayName}");
                 if (PassesMilestone(totalCount, batch.Items.Count))
                     await _stderr.WriteLineAsync($"checked {totalCount} items").ConfigureAwait(false);
             }
-        }
-        catch (DecoderFallbackException)
-        {
-            throw new ToolException($"{file.DisplayName} starts with a UTF-16 byte order mark, but is not valid UTF-16; nothing was imported");
         }
         catch (RefusedRowException error)
         {
@@ -140,7 +142,7 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         var batches = fitsInOneBatch ? lastBatch : ReadBatches(fields, readItem, cancellation);
         using var progress = new ProgressBar(_stderr, totalCount);
         (_isWriting, Growth) = (true, null); // releases the memory of the check
-        foreach (var (line, items) in batches)
+        foreach (var (lines, items) in batches)
         {
             try
             {
@@ -149,7 +151,7 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
             catch (Exception error) when (error is MosaikException or RefusedRowException)
             {
                 var cause = error is RefusedRowException refusal ? $"in line {refusal.Line}, {Shorten(error.Message)}, and repeat the import" : error.Message;
-                throw new ToolException($"the import stopped at line {line} of {file.DisplayName}, and all earlier lines were imported: {cause}");
+                throw new ToolException($"the import stopped at line {lines[0]} of {file.DisplayName}, and all earlier lines were imported: {cause}");
             }
 
             _processedCount += items.Count;
@@ -185,40 +187,52 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         return readItem(json.RootElement, lineNumber);
     }
 
-    private IEnumerable<(int Line, List<TItem> Items)> ReadBatches<TItem>(string[] fields, Func<JsonElement, int, TItem> readItem, CancellationToken cancellation)
+    private async Task FindUnreadableLinesAsync(ReplicaCheck replica, IEnumerable<(int Line, byte[][] Parts)> items, CancellationToken cancellation)
     {
-        int batchStartLine = 0, batchBytes = 0;
-        var items = new List<TItem>();
-        foreach (var (lineNumber, line) in _csv?.ReadItems() ?? file.ReadLines().Select(static (line, i) => (i + 1, line)))
+        foreach (var chunk in items.Chunk(ClusterReply.MaxItemsPerBatch))
+        {
+            foreach (var (item, problem) in chunk.Zip(await replica.FindProblemsAsync(Array.ConvertAll(chunk, static item => item.Parts), cancellation).ConfigureAwait(false)))
+            {
+                if (problem is not null)
+                    _unreadableLines[item.Line] = string.Intern(problem); // a million unchanged rows can have the same problem
+            }
+        }
+    }
+
+    private IEnumerable<(List<int> Lines, List<TItem> Items)> ReadBatches<TItem>(string[] fields, Func<JsonElement, int, TItem> readItem, CancellationToken cancellation)
+    {
+        var (lines, items, batchBytes) = (new List<int>(), new List<TItem>(), 0);
+        foreach (var (lineNumber, line) in _csv?.ReadItems() ?? file.ReadLines())
         {
             cancellation.ThrowIfCancellationRequested();
-            if (line.Length <= ImportFile.MaxLineBytes && !line.Span.ContainsAnyExcept(" \t\r"u8))
+            if (line.Length <= ImportFile.MaxLineBytes && !line.Span.ContainsAnyExcept(" \t"u8))
                 continue; // a blank line
             if (items.Count > 0 && batchBytes + line.Length > BatchBytes)
             {
-                yield return (batchStartLine, items);
-                (items, batchBytes) = ([], 0);
+                yield return (lines, items);
+                (lines, items, batchBytes) = ([], [], 0);
             }
 
-            (batchStartLine, batchBytes, _line) = (items.Count == 0 ? lineNumber : batchStartLine, batchBytes + line.Length, lineNumber);
+            lines.Add(_line = lineNumber);
+            batchBytes += line.Length;
             try
             {
                 items.Add(ParseItem(line, lineNumber, fields, readItem));
             }
             catch (FormatException error)
             {
-                var outcome = _processedCount == 0 ? "nothing was imported" : $"the file has changed, and the lines before line {batchStartLine} were imported";
+                var outcome = _processedCount == 0 ? "nothing was imported" : $"the file has changed, and the lines before line {lines[0]} were imported";
                 var hint = lineNumber == 1 && line.Span.TrimStart(" \t"u8) is not [(byte)'{' or (byte)'[', ..] ? "; to import CSV into a table, pass --csv" : "";
                 throw new ToolException($"line {lineNumber} of {file.DisplayName}: {Shorten(error.Message)}{hint}; {outcome}");
             }
         }
 
         if (items.Count > 0)
-            yield return (batchStartLine, items);
+            yield return (lines, items);
     }
 }
 
-/// <summary>Thrown when the row in a line of an imported file violates a unique index, or has a forbidden null.</summary>
+/// <summary>Thrown when the row in a line of an imported file violates a unique index, or the application cannot read it.</summary>
 internal sealed class RefusedRowException(int line, string message) : Exception(message)
 {
     public int Line => line;

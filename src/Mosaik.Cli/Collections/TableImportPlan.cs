@@ -1,6 +1,5 @@
 using System.IO.Hashing;
 using System.Text;
-using Mosaik.Cli.Csv;
 using Mosaik.Tables.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 
@@ -12,10 +11,10 @@ namespace Mosaik.Cli.Collections;
 /// </summary>
 /// <param name="addsOnlyMissing">Whether existing rows are kept.</param>
 /// <param name="hasEqualValue">Compares the value of a stored row with that of a new row.</param>
-/// <param name="checkWrite">Receives each row that will be written, and the stored row if there is one. It may refuse the row.</param>
+/// <param name="checkWrite">Receives the line of each row that will be written. It may refuse the row.</param>
 /// <param name="formatKey">Formats a row's key for a message.</param>
 internal sealed class TableImportPlan(
-    bool addsOnlyMissing, Func<TableItem, TableItem, bool> hasEqualValue, Action<ImportedRow, TableItem?> checkWrite, Func<TableItem, string> formatKey)
+    bool addsOnlyMissing, Func<TableItem, TableItem, bool> hasEqualValue, Action<int> checkWrite, Func<TableItem, string> formatKey)
 {
     private readonly Dictionary<(ulong, ulong), int> _rowLines = []; // the last line that writes each row
     private readonly Dictionary<(ulong, ulong), int> _indexKeyLines = []; // the last line that takes each key of a unique index
@@ -72,7 +71,7 @@ internal sealed class TableImportPlan(
         var exists = isRepeated || stored is not null;
         if (exists && addsOnlyMissing)
             return RowEffect.Kept;
-        checkWrite(row, stored);
+        checkWrite(row.Line);
         if (isRepeated)
             _replacedLines.Add(earlierLine);
         else
@@ -101,9 +100,6 @@ internal sealed class TableImportPlan(
 /// <summary>A row of an imported file.</summary>
 internal readonly record struct ImportedRow(int Line, RowWrite Write)
 {
-    /// <summary>The CSV columns that are null, although their members are not nullable.</summary>
-    public CsvColumn[] NullColumns { get; init; } = [];
-
     public TableItem ToItem() => TableItem.Create(new EncodedWrite(Write), revision: 0, expiresAt: 0, owner: 0);
 }
 

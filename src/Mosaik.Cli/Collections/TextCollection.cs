@@ -25,6 +25,9 @@ internal abstract class TextCollection(CollectionReader reader)
     /// <summary>Returns the item for a key or index, or null if there is none.</summary>
     public abstract TextRow? Find(string key);
 
+    /// <summary>Returns the parts of the item that a subcommand would store.</summary>
+    public virtual byte[][] EncodeItem(CollectionShape shape, string[] arguments) => [.. shape.Types.Zip(arguments, static (type, text) => type.EncodeArgument(text))];
+
     /// <summary>Runs a subcommand that modifies the collection.</summary>
     public abstract ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation);
 

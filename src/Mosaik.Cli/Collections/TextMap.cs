@@ -22,15 +22,13 @@ internal sealed class TextMap<TKey, TValue>(Map<TKey, TValue> map, TextType<TKey
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
         ["key", "value"],
         item => KeyValuePair.Create(keyType.Read(item, "key"), valueType.Read(item, "value")),
-        (growth, item) => growth.Add(item.Key, CountBytes(item.Key, item.Value), map.TryGetValue(item.Key, out var stored) ? CountBytes(item.Key, stored) : 0),
+        static item => [TextType.Encode(item.Key), TextType.Encode(item.Value)],
         items => map.SetManyAsync(items, cancellation),
         cancellation);
 
     public override IAsyncEnumerable<TextChange> WatchAsync(CancellationToken cancellation) =>
         map.WatchAsync(cancellation).SelectMany(static update => update.Changes)
             .Select(change => TextChange.Create(change.Old, change.New, value => CreateRow(change.Key, value)));
-
-    private static int CountBytes(TKey key, TValue value) => TextType.CountBytes(key) + TextType.CountBytes(value);
 
     private TextRow CreateRow(TKey key, TValue value) => new(keyType.ToField("key", key), valueType.ToField("value", value));
 }

@@ -21,16 +21,13 @@ internal sealed class TextQueue<TPriority, TKey, TValue>(
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
         ["priority", "key", "value"],
         item => new PriorityEntry<TPriority, TKey, TValue>(priorityType.Read(item, "priority"), keyType.Read(item, "key"), valueType.Read(item, "value")),
-        (growth, item) => growth.Add(item.Key, CountBytes(item), queue.Snapshot().TryGet(item.Key, out var stored) ? CountBytes(stored) : 0),
+        static item => [TextType.Encode(item.Priority), TextType.Encode(item.Key), TextType.Encode(item.Value)],
         items => queue.SetManyAsync(items, cancellation),
         cancellation);
 
     public override IAsyncEnumerable<TextChange> WatchAsync(CancellationToken cancellation) =>
         queue.WatchAsync(cancellation).SelectMany(static update => update.Changes)
             .Select(change => TextChange.Create(change.Old, change.New, CreateRow));
-
-    private static int CountBytes(PriorityEntry<TPriority, TKey, TValue> entry) =>
-        TextType.CountBytes(entry.Priority) + TextType.CountBytes(entry.Key) + TextType.CountBytes(entry.Value);
 
     private TextRow CreateRow(PriorityEntry<TPriority, TKey, TValue> entry) =>
         new(priorityType.ToField("priority", entry.Priority), keyType.ToField("key", entry.Key), valueType.ToField("value", entry.Value));

@@ -17,7 +17,7 @@ internal sealed class TextSet<T>(Set<T> set, TextType<T> elementType) : TextColl
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
         ["element"],
         item => elementType.Read(item, "element"),
-        (growth, item) => growth.Add(item, TextType.CountBytes(item), set.Contains(item) ? TextType.CountBytes(item) : 0),
+        static item => [TextType.Encode(item)],
         items => set.AddManyAsync(items, cancellation),
         cancellation);
 

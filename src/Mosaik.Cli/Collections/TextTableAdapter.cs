@@ -73,6 +73,12 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
 
     public override TextRow? Find(string key) => table.Find(ParseKey(key)) is { } row ? CreateRow(row) : null;
 
+    public override byte[][] EncodeItem(CollectionShape shape, string[] arguments)
+    {
+        var key = ParseKey(arguments[0]);
+        return GetParts(new(Line: 1, table.Codec.EncodeSet(table.Codec.EncodeSortKey(key), key, ParseValue(key, arguments[1]), opener.Lifetime)));
+    }
+
     public override async ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation)
     {
         var key = ParseKey(arguments[0]);
@@ -87,9 +93,7 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         await table.CatchUpAsync(cancellation).ConfigureAwait(false);
         var effects = import.Effects = new int[Enum.GetValues<RowEffect>().Length];
         var plan = CreatePlan(import);
-        await import.RunAsync(["key", "value", TextField.ExpiryFieldName], Read, Check, WriteAsync, cancellation).ConfigureAwait(false);
-
-        ImportedRow Read(JsonElement item, int line) => ReadRow(item, line) with { NullColumns = import.NullColumns };
+        await import.RunAsync(["key", "value", TextField.ExpiryFieldName], ReadRow, GetParts, Check, WriteAsync, cancellation).ConfigureAwait(false);
 
         void Check(List<ImportedRow> batch)
         {
@@ -155,6 +159,12 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         }
     }
 
+    private static byte[][] GetParts(ImportedRow row)
+    {
+        var item = row.ToItem();
+        return [item.GetPart(0).ToArray(), item.GetPart(1).ToArray()];
+    }
+
     private TValue ParseValue(TKey key, string text)
     {
         var value = valueType.Parse(text);
@@ -190,10 +200,7 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
     }
 
     private TableImportPlan CreatePlan(ItemImport import) =>
-        new(import.AddsOnlyMissing, HaveEqualValues, (row, stored) => CheckNulls(row, stored, import.IsCsvExport), item => keyType.ToField("key", ToRow(item).Key).Json)
-        {
-            Growth = import.Growth,
-        };
+        new(import.AddsOnlyMissing, HaveEqualValues, import.RequireReadable, item => keyType.ToField("key", ToRow(item).Key).Json) { Growth = import.Growth };
 
     private TableRow<TKey, TValue> ToRow(TableItem item) => new(item, table.Codec.ValueCodec, bypassesDecodeCache: true);
 
@@ -214,16 +221,6 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
             ? left.GetPropertyCount() == right.GetPropertyCount()
                 && left.EnumerateObject().All(member => HaveEqualTokens(member.Value, RequiredMembers.GetMember(right, member.Name)))
             : HaveEqualTokens(left, right);
-    }
-
-    /// <summary>The application can store null in such a member itself, so a row may keep that null, and an export may restore a missing row.</summary>
-    private void CheckNulls(ImportedRow row, TableItem? stored, bool isExport)
-    {
-        if (row.NullColumns is [] || (stored is null && isExport))
-            return;
-        var value = stored is null ? null : ToJson(stored);
-        if (Array.Find(row.NullColumns, column => column.Path[1..].Aggregate(value ?? default, RequiredMembers.GetMember).ValueKind != JsonValueKind.Null) is { } refused)
-            throw new RefusedRowException(row.Line, $"a cell stands for null, but a row requires {refused.Name}; fill in the cell, or pass --unchecked to store null");
     }
 
     private RowEffect[] AddToPlan(TableImportPlan plan, ImportedRow[] rows, bool isRetry = false)

@@ -1,9 +1,8 @@
 using System.Globalization;
 using System.Numerics;
-using System.Text;
 using System.Text.Json;
-using Mosaik.Cli.Values;
 using Mosaik.Codecs.Json;
+using Mosaik.Codecs.Protocol;
 
 namespace Mosaik.Cli.Collections;
 
@@ -41,16 +40,14 @@ internal abstract class TextType(string name, string wireName)
     /// <summary>Returns the built-in type with this name, or null.</summary>
     public static TextType? Find(string name) => Array.Find(BuiltInTypes, type => type.Name == name);
 
-    /// <summary>Returns the size of a value as a collection stores it, without the overhead.</summary>
-    public static int CountBytes<T>(T value) => value switch
-    {
-        RawBytes raw => raw.Bytes.Length,
-        string text => Encoding.UTF8.GetByteCount(text),
-        _ => sizeof(long),
-    };
+    /// <summary>Returns the bytes that a collection stores for a key or value.</summary>
+    public static byte[] Encode<T>(T value) => CanonicalCodec<T>.Instance.Converter.Encode(value);
 
     /// <summary>Returns an error message, or null if the text is valid or cannot be validated until the collection is open.</summary>
     public virtual string? Validate(string text) => null;
+
+    /// <summary>Returns the bytes that a collection stores for a command-line argument.</summary>
+    public abstract byte[] EncodeArgument(string text);
 
     /// <summary>Calls the visitor, passing the .NET type of the values as the generic type argument.</summary>
     public abstract TextCollection Accept(ITextTypeVisitor visitor);
@@ -71,6 +68,8 @@ internal abstract class TextType<T>(string name, string wireName) : TextType(nam
     /// <summary>Parses a command-line argument.</summary>
     /// <exception cref="ToolException">The text is not a value of the type.</exception>
     public abstract T Parse(string text);
+
+    public override byte[] EncodeArgument(string text) => Encode(Parse(text));
 
     public abstract TextField ToField(string field, T value);
 

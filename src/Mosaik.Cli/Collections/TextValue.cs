@@ -25,7 +25,7 @@ internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> valueType)
         return import.RunAsync(
             ["value"],
             item => ++count == 1 ? valueType.Read(item, "value") : throw new FormatException("the collection has only one value"),
-            (growth, item) => growth.Add(TextType.CountBytes(item) - (reader.TryRead(out var stored) ? TextType.CountBytes(stored) : 0)),
+            static item => [TextType.Encode(item)],
             items => reader is Once<T> once ? WriteAsync(once, items[0], cancellation) : ((Register<T>)reader).WriteAsync(items[0], cancellation),
             cancellation);
     }

@@ -20,7 +20,7 @@ internal sealed class TextVec<T>(Vec<T> vec, TextType<T> elementType) : TextColl
         : import.RunAsync(
             ["element"],
             item => elementType.Read(item, "element"),
-            static (growth, item) => growth.Add(TextType.CountBytes(item)),
+            static item => [TextType.Encode(item)],
             items => vec.PushBackManyAsync(items, cancellation),
             cancellation);
 

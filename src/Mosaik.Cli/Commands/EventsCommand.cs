@@ -77,33 +77,23 @@ internal static class EventsCommand
             await output.WriteLineAsync(context.IsJsonOutput ? FormatJson(item) : HealthText.FormatEvent(item, overview.At));
     }
 
-    /// <summary>
-    /// Formats an event as JSON. The fields <c>kind</c> and <c>type</c> are older forms of <c>event</c>, and <c>level</c> is the older form
-    /// of <c>health</c>. The older fields keep their original values for backward compatibility.
-    /// </summary>
-    internal static string FormatJson(EventView item)
-    {
-        var kind = JsonNamingPolicy.CamelCase.ConvertName(item.Data.Kind.ToString());
-        return JsonLine.Format(
-            ("at", OverviewJson.FormatTime(item.At)), ("kind", kind), ("level", OverviewJson.GetJsonValue(item.Level)),
-            ("text", item.Text), ("event.cause", item.Reason.Length > 0 ? item.Reason : null), ("node", item.Data.Peer),
-            ("subject", item.Data.Subject), ("event.reportedBy", item.Reporters.Select(static reporter => reporter.ToString())),
-            ("type", item.Data.Kind == NodeEventKind.TakenBack ? "rolledBack" : kind),
-            ("health", OverviewJson.FormatHealth(item.Level)), ("event", GetCurrentEventName(kind)));
-    }
+    internal static string FormatJson(EventView item) => JsonLine.Format(
+        ("at", OverviewJson.FormatTime(item.At)), ("text", item.Text), ("cause", item.Reason.Length > 0 ? item.Reason : null), ("node", item.Data.Peer),
+        ("subject", item.Data.Subject), ("reportedBy", item.Reporters.Select(static reporter => reporter.ToString())),
+        ("health", OverviewJson.FormatHealth(item.Level)), ("event", GetEventName(item.Data.Kind)));
 
-    private static string GetCurrentEventName(string kind) => kind switch
+    private static string GetEventName(NodeEventKind kind) => kind switch
     {
-        "forgotten" => "expired",
-        "silent" => "unresponsive",
-        "back" => "recovered",
-        "takenBack" => "rolledBack",
-        "groupEnded" => "groupFailed",
-        "tooSlow" => "slowConsumer",
-        "clocksDiffer" => "clockSkew",
-        "otherNetwork" => "networkMismatch",
-        "identityShared" => "identityConflict",
-        "identityFree" => "identityConflictResolved",
-        _ => kind,
+        NodeEventKind.Forgotten => "expired",
+        NodeEventKind.Silent => "unresponsive",
+        NodeEventKind.Back => "recovered",
+        NodeEventKind.TakenBack => "rolledBack",
+        NodeEventKind.GroupEnded => "groupFailed",
+        NodeEventKind.TooSlow => "slowConsumer",
+        NodeEventKind.ClocksDiffer => "clockSkew",
+        NodeEventKind.OtherNetwork => "networkMismatch",
+        NodeEventKind.IdentityShared => "identityConflict",
+        NodeEventKind.IdentityFree => "identityConflictResolved",
+        _ => JsonNamingPolicy.CamelCase.ConvertName(kind.ToString()),
     };
 }

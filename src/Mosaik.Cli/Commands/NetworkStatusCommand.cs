@@ -41,7 +41,7 @@ internal static class NetworkStatusCommand
         var quotasByResource = OverviewJson.GetQuotas(overview).GroupBy(static quota => quota.Resource, StringComparer.Ordinal);
         var fullestQuotas = quotasByResource.Select(static quotas => quotas.MaxBy(static quota => quota.Usage.Percent));
         foreach (var (node, resource, usage) in fullestQuotas)
-            yield return $"The fullest {resource} quota is at {usage.Percent}%: {usage} on {node}.";
+            yield return $"The fullest {resource} quota is at {usage.Percent}%: {usage} on {node.Name}.";
         var groupSizes = largestGroups.Select(static group => $"{group.Name} {Usage.FormatBytes(group.StateBytes ?? 0)}");
         yield return $"Data in memory: {string.Join(", ", groupSizes)}.";
         foreach (var database in overview.Groups.Where(static group => group.NamedSchema.Any()))

@@ -62,17 +62,15 @@ internal static class RelayCommand
             + "path and keep using the relay.",
     };
 
-    private static readonly Option<int?> QuicAddressPort = CreateQuicPortOption("--quic-address-port");
+    private static readonly Option<int?> QuicAddressPort = CreateIntegerOption(
+        "--quic-address-port", RelayServerOptions.DefaultQuicAddressPort, 1, ushort.MaxValue,
+        "The UDP port for QUIC address discovery, which iroh (Rust) nodes use to discover their public address. "
+        + "Without --certificate, the relay rejects these requests immediately, which saves the nodes a 3s timeout.");
 
     private static readonly Option<bool> NoQuicAddress = new("--no-quic-address")
     {
         Description = "Disables QUIC address discovery, and leaves its UDP port free.",
     };
-
-    // The former names of the two options above. They are separate options because an alias cannot be hidden.
-    private static readonly Option<int?> LegacyQuicAddressPort = CreateQuicPortOption("--refusal-port", isHidden: true);
-
-    private static readonly Option<bool> LegacyNoQuicAddress = new("--no-refusal") { Hidden = true };
 
     private static readonly Option<int?> MaxConnections = CreateIntegerOption(
         "--max-connections", Defaults.MaxConnections, 1, int.MaxValue, "The maximum number of connections.");
@@ -88,8 +86,7 @@ internal static class RelayCommand
     {
         var command = new Command(Name, "Runs a relay server for nodes that cannot reach each other directly.")
         {
-            Listen, Certificate, Key, Allow, StunPort, NoStun, QuicAddressPort, NoQuicAddress, LegacyQuicAddressPort, LegacyNoQuicAddress,
-            MaxConnections, MaxPerAddress, MaxRate,
+            Listen, Certificate, Key, Allow, StunPort, NoStun, QuicAddressPort, NoQuicAddress, MaxConnections, MaxPerAddress, MaxRate,
         };
         Token.AddTo(command);
         Verbosity.AddTo(command);
@@ -99,9 +96,8 @@ internal static class RelayCommand
                 result.AddError("--key requires --certificate");
             if (result.GetResult(NoStun) is not null && result.GetResult(StunPort) is not null)
                 result.AddError("--no-stun and --stun-port cannot be used together");
-            Option[] quicOptions = [NoQuicAddress, LegacyNoQuicAddress, QuicAddressPort, LegacyQuicAddressPort];
-            if (Array.FindAll(quicOptions, option => result.GetResult(option) is { Implicit: false }) is [var first, var second, ..])
-                result.AddError($"{first.Name} and {second.Name} cannot be used together");
+            if (result.GetResult(NoQuicAddress) is { Implicit: false } && result.GetResult(QuicAddressPort) is { Implicit: false })
+                result.AddError("--no-quic-address and --quic-address-port cannot be used together");
         });
         command.SetAction(RunAsync);
         return command;
@@ -138,9 +134,7 @@ internal static class RelayCommand
         KeyFile = parseResult.GetValue(Key),
         AllowedPeers = parseResult.GetValue(Allow) is { Length: > 0 } allowedPeers ? allowedPeers : null,
         AccessToken = Token.ReadValue(parseResult),
-        QuicAddressPort = parseResult.GetValue(NoQuicAddress) || parseResult.GetValue(LegacyNoQuicAddress)
-            ? null
-            : parseResult.GetValue(QuicAddressPort) ?? parseResult.GetValue(LegacyQuicAddressPort) ?? Defaults.QuicAddressPort,
+        QuicAddressPort = parseResult.GetValue(NoQuicAddress) ? null : parseResult.GetValue(QuicAddressPort) ?? Defaults.QuicAddressPort,
         AddressPort = parseResult.GetValue(NoStun) ? null : parseResult.GetValue(StunPort) ?? Defaults.AddressPort, // the STUN port
         MaxConnections = parseResult.GetValue(MaxConnections) ?? Defaults.MaxConnections,
         MaxConnectionsPerAddress = parseResult.GetValue(MaxPerAddress) ?? Defaults.MaxConnectionsPerAddress,
@@ -163,17 +157,6 @@ internal static class RelayCommand
             RelayLog.ServingStun(logger, port);
         if (options.CertificateFile is null)
             RelayLog.NoCertificate(logger);
-    }
-
-    private static Option<int?> CreateQuicPortOption(string name, bool isHidden = false)
-    {
-        var option = CreateIntegerOption(
-            name, RelayServerOptions.DefaultQuicAddressPort, 1, ushort.MaxValue,
-            "The UDP port for QUIC address discovery, which iroh (Rust) nodes use to discover their public address. "
-            + "Without --certificate, the relay rejects these requests immediately, "
-            + "which saves the nodes a 3s timeout.");
-        option.Hidden = isHidden;
-        return option;
     }
 
     private static Option<int?> CreateIntegerOption(string name, int? defaultValue, int min, int max, string description) => new(name)

@@ -49,24 +49,24 @@ internal sealed class SecretOption(string name, string variable, Func<string, st
         try
         {
             var text = parse(ReadFile(path));
-            if (text.Any(static c => c is '\n' or '\r'))
-                throw new FormatException("The file must contain a single line.");
-            if (text.Any(static c => c is '\0' or '\uFFFD'))
-                throw new FormatException("The file is not UTF-8 text; convert it with iconv.");
-            return text;
+            return text.AsSpan().ContainsAny('\n', '\r') ? throw new FormatException("The file must contain a single line.") : text;
         }
-        catch (Exception error) when (error is FormatException or IOException or UnauthorizedAccessException)
+        catch (Exception error) when (error is FormatException or IOException or UnauthorizedAccessException or DecoderFallbackException)
         {
-            throw new UsageException($"{FileOption.Name} {path}: {(Directory.Exists(path) ? "The path is a directory, not a file." : error.Message)}");
+            // A decoder's own message would reveal bytes of the secret.
+            var problem = error is DecoderFallbackException ? "The file is not UTF-8 text; convert it with iconv." : error.Message;
+            throw new UsageException($"{FileOption.Name} {path}: {(Directory.Exists(path) ? "The path is a directory, not a file." : problem)}");
         }
     }
 
     /// <summary>Reads UTF-8 unless a byte order mark specifies another encoding, which is common on Windows.</summary>
     private static string ReadFile(string path)
     {
-        using var reader = new StreamReader(path, Encoding.UTF8, detectEncodingFromByteOrderMarks: true);
+        using var reader = new StreamReader(path, new UTF8Encoding(encoderShouldEmitUTF8Identifier: true, throwOnInvalidBytes: true), detectEncodingFromByteOrderMarks: true);
         var text = new char[MaxCharacters + 1];
         var length = reader.ReadBlock(text);
+        if (text.AsSpan(0, length).Contains('\0'))
+            throw new DecoderFallbackException(); // UTF-16 without a byte order mark can be valid UTF-8
         return length <= MaxCharacters
             ? new string(text, 0, length)
             : throw new FormatException($"The file must contain at most {MaxCharacters} characters.");

@@ -1,3 +1,5 @@
+using System.Buffers;
+using System.Buffers.Text;
 using System.CommandLine;
 using System.Globalization;
 using System.Text;
@@ -38,6 +40,11 @@ internal static class SubCommand
         Description = "Prints only lines that sort at or before this text (ordinal comparison).",
     };
 
+    private static readonly Option<bool> DecodesBase64 = new("--base64")
+    {
+        Description = "Decodes each line from Base64, in which a JSON stream carries byte arrays. The command fails at a line that is not Base64.",
+    };
+
     private static readonly Option<TimeSpan?> InitialBackoff = NodeOptions.CreateDurationOption(
         "--backoff",
         "The initial delay before reconnecting to a publisher. It grows by 50% with each attempt. Default: 500ms.");
@@ -52,7 +59,7 @@ internal static class SubCommand
             "Subscribes to a stream and prints the lines or JSON messages of all its publishers to stdout. "
             + "The command is an ordinary consumer, so it can bring a producer online and set its pace.")
         {
-            NodeOptions.Network, NodeOptions.Stream, Count, Queue, DropOldest, Equal, From, To, InitialBackoff, MaxBackoff,
+            NodeOptions.Network, NodeOptions.Stream, Count, Queue, DropOldest, Equal, From, To, DecodesBase64, InitialBackoff, MaxBackoff,
         };
         StreamOptions.AddTo(command);
         command.Validators.Add(static result =>
@@ -85,14 +92,13 @@ internal static class SubCommand
 
     private static Task<int> SubscribeAsync(CommandContext context, CancellationToken cancellation)
     {
-        var json = new JsonLines(context.Network);
+        var json = new JsonLines();
         var criteria = CreateCriteria(context.ParseResult);
 
         // Filters need strings. Without a filter, lines are passed through as bytes, in any encoding.
         return criteria.MatchesAll
-            ? SubscribeAsync(context, CreateConsumerOptions<byte[]>(context, json), json, static line => line, cancellation)
-            : SubscribeAsync(
-                context, CreateConsumerOptions<string>(context, json) with { Criteria = criteria }, json, static line => Encoding.UTF8.GetBytes(line), cancellation);
+            ? SubscribeAsync(context, CreateConsumerOptions<byte[]>(context, json), static line => line, cancellation)
+            : SubscribeAsync(context, CreateConsumerOptions<string>(context, json) with { Criteria = criteria }, static line => Encoding.UTF8.GetBytes(line), cancellation);
     }
 
     private static ConsumerOptions<T> CreateConsumerOptions<T>(CommandContext context, IDatumCodec<T> jsonCodec)
@@ -118,6 +124,10 @@ internal static class SubCommand
     internal static string FormatJson(byte[] line) =>
         JsonLine.Format(("line", Encoding.UTF8.GetString(line)), ("base64", Utf8.IsValid(line) ? null : Convert.ToBase64String(line)));
 
+    private static byte[] FromBase64(byte[] line) => Base64.DecodeFromUtf8InPlace(line, out var length) == OperationStatus.Done
+        ? line[..length]
+        : throw new ToolException("a message is not Base64; omit --base64 to print the messages as they are");
+
     private static Criteria CreateCriteria(ParseResult parseResult)
     {
         var criteria = Criteria.Default; // the empty member name below selects the whole message
@@ -137,8 +147,7 @@ internal static class SubCommand
         }
     }
 
-    private static async Task<int> SubscribeAsync<T>(
-        CommandContext context, ConsumerOptions<T> options, JsonLines json, Func<T, byte[]> encode, CancellationToken cancellation)
+    private static async Task<int> SubscribeAsync<T>(CommandContext context, ConsumerOptions<T> options, Func<T, byte[]> encode, CancellationToken cancellation)
     {
         await using var consumer = context.Network.Streams.Consume(options);
         Func<byte[], byte[]> format = static line => line;
@@ -146,6 +155,7 @@ internal static class SubCommand
             format = static line => Encoding.UTF8.GetBytes(FormatJson(line));
         else if (!Console.IsOutputRedirected)
             format = static line => Encoding.UTF8.GetBytes(UntrustedText.Sanitize(Encoding.UTF8.GetString(line).TrimEnd('\r')));
+        var decodesBase64 = context.ParseResult.GetValue(DecodesBase64);
         var remainingCount = context.ParseResult.GetValue(Count) ?? long.MaxValue;
         await using var output = new BufferedStream(StandardOutput.Open(), 64 * 1024);
         try
@@ -154,8 +164,7 @@ internal static class SubCommand
             {
                 while (remainingCount > 0 && consumer.TryRead(out var message))
                 {
-                    var line = await json.ResolveAsync(encode(message), consumer, cancellation).ConfigureAwait(false);
-                    output.Write(format(line));
+                    output.Write(format(decodesBase64 ? FromBase64(encode(message)) : encode(message)));
                     output.WriteByte((byte)'\n');
                     remainingCount--;
                 }

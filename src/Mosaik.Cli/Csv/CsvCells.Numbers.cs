@@ -8,6 +8,7 @@ namespace Mosaik.Cli.Csv;
 internal sealed partial class CsvCells
 {
     private const int SpreadsheetDigits = 15;
+    private const int ExcelCharacters = 11; // Excel shows no more of a number, and saves CSV as it is shown
     private const string ChooseDecimal = "pass --decimal point or --decimal comma";
 
     private string? _assumedPoint, _decimalComma; // examples that must not occur in one file
@@ -35,7 +36,7 @@ internal sealed partial class CsvCells
         var isNumeric = column.Kind is CellKind.Integer or CellKind.Decimal or CellKind.Float; // any other column is read as JSON, which has no decimal comma
         var cell = new WrittenCell(isNumeric ? text.Replace('.', decimalSeparator) : text, IsText: false, NeedsMarker: false);
         var isLong = text.TrimStart('-', '0', '.').Count(char.IsAsciiDigit) > SpreadsheetDigits;
-        if (isVerbatim || !(isLong || MisreadNumberPattern.IsMatch(text) || (!isNumeric && text.Any(char.IsLetter))))
+        if (isVerbatim || !(text.Length > ExcelCharacters || MisreadNumberPattern.IsMatch(text) || (!isNumeric && text.Any(char.IsLetter))))
             return cell;
         if (options.ProtectsNumbers)
             return cell with { NeedsMarker = true };
@@ -48,7 +49,7 @@ internal sealed partial class CsvCells
             return cell with { NeedsMarker = true };
         }
 
-        Warn(column, "has numbers that a spreadsheet may round, or read as thousands; to import the file after saving it there, export with --protect-numbers");
+        Warn(column, "has numbers that a spreadsheet may round (Excel keeps 11 characters), or read as thousands; to import the file after saving it there, export with --protect-numbers");
 
         // Outside standard CSV, the import would refuse 1.234 as ambiguous. A leading zero rules out thousands, and keeps the scale of a decimal.
         var isAmbiguous = isNumeric && (decimalSeparator != '.' || delimiter != ',') && AmbiguousNumberPattern.IsMatch(text.TrimStart('-'));

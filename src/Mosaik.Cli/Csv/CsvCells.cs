@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Mosaik.Codecs.Json;
+using Mosaik.Diagnostics;
 using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Cli.Csv;
@@ -16,7 +17,7 @@ namespace Mosaik.Cli.Csv;
 /// <param name="warn">Receives each kind of warning once per column.</param>
 internal sealed partial class CsvCells(CsvOptions options, char delimiter, Action<string> warn)
 {
-    /// <summary>In a marked column, starts text that is spelled as a JSON string, because a spreadsheet would drop its CR or NUL characters.</summary>
+    /// <summary>In a marked column, starts text that is spelled as a JSON string, because a spreadsheet would drop its CR or NUL characters, or find a formula in it.</summary>
     private const string JsonMarker = @"\J";
 
     private const int TimeoutMs = 10_000, MaxSpreadsheetLength = 32_767;
@@ -26,16 +27,18 @@ internal sealed partial class CsvCells(CsvOptions options, char delimiter, Actio
     private const string TrueWords = "true|wahr|vrai|verdadero|verdadeiro|vero|waar|prawda|pravda|sant|sann|sand|tosi|igaz|истина";
     private const string FalseWords = "false|falsch|faux|falso|onwaar|fałsz|nepravda|falskt|usann|falsk|epätosi|hamis|ложь";
 
-    private const string Month = "((jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]{0,6}|märz?|mrz|mai|okt|oktober|dez|dezember)[ ./-]*";
+    private const string Month = "((jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]{0,6}|märz?|mrz|mai|okt|oktober|dez|dezember)[ ,./-]*";
     private const string Weekday = "(mon|tue|wed|thu|fri|sat|sun|(mon|tues|wednes|thurs|fri|satur|sun)day|mo|di|mi|do|fr|sa|so|(mon|diens|donners|frei|sams|sonn)tag|mittwoch)[ .,]+";
 
     private readonly HashSet<(string Column, string Problem)> _warnings = [];
+    private readonly Dictionary<string, (bool HasText, bool HasJson, bool IsUndeclared)> _untypedColumns = new(StringComparer.Ordinal);
 
     [GeneratedRegex($@"^((?<true>t|y|yes|1|{TrueWords})|f|n|no|0|{FalseWords})\z", AnyCase, TimeoutMs)]
     private static partial Regex BooleanPattern { get; }
 
     // A spreadsheet evaluates or converts text that starts with anything but a letter, and also Booleans and dates such as MARCH1.
-    [GeneratedRegex($@"^(\P{{L}}|\z|({TrueWords}|{FalseWords})\s*\z|(({Weekday})?{Month}|{Weekday}(?=[0-9]+[./-]))[0-9][0-9 ,.:/-]*\z)", AnyCase, TimeoutMs)]
+    // It also drops the quotation marks that distinguish the text NULL from null.
+    [GeneratedRegex($@"^(\P{{L}}|\z|({TrueWords}|{FalseWords})\s*\z|(?-i:NULL)\z|({Month}|{Weekday}[^0-9]*)[0-9][^@]*\z)", AnyCase, TimeoutMs)]
     private static partial Regex ConvertedTextPattern { get; }
 
     // A spreadsheet that splits at semicolons does not see the quotation mark that starts the cell.
@@ -54,12 +57,12 @@ internal sealed partial class CsvCells(CsvOptions options, char delimiter, Actio
 
     /// <summary>Reads a cell that is not null. <paramref name="hasMarkers"/> says that the header has the <see cref="CsvTable.TextMarker"/>.</summary>
     /// <exception cref="FormatException">The cell is invalid or ambiguous.</exception>
-    public JsonNode? Read(CsvColumn column, string cell, bool hasMarkers)
+    public JsonNode? Read(CsvColumn column, string cell, bool isQuoted, bool hasMarkers)
     {
         if (hasMarkers && cell.StartsWith(JsonMarker + '"', StringComparison.Ordinal) && IsJson(cell[JsonMarker.Length..]))
-            return ReadValue(column, JsonText.GetString(JsonElement.Parse(cell[JsonMarker.Length..])), isExact: true);
+            return ReadValue(column, JsonText.GetString(JsonElement.Parse(cell[JsonMarker.Length..])), isExact: true, isQuoted);
         var isMarked = hasMarkers && cell.StartsWith(CsvTable.TextMarker);
-        return ReadValue(column, isMarked ? cell[1..] : cell, isExact: isMarked);
+        return ReadValue(column, isMarked ? cell[1..] : cell, isExact: isMarked, isQuoted);
     }
 
     /// <summary>Spells a value for PostgreSQL if the export is verbatim, and otherwise for a spreadsheet.</summary>
@@ -70,9 +73,9 @@ internal sealed partial class CsvCells(CsvOptions options, char delimiter, Actio
             return cell;
         if (cell.Text.Length >= MaxSpreadsheetLength)
             Warn(column, "has a cell of more than 32,766 characters, which a spreadsheet may truncate; do not import the file after saving it there");
-        if (delimiter != ';' && InnerFormulaPattern.IsMatch(cell.Text))
-            Warn(column, "has text that becomes a formula if a spreadsheet splits the file at semicolons, as in Germany; for such a spreadsheet, export with --delimiter \";\"");
-        return cell.Text.AsSpan().ContainsAny('\r', '\0') ? new(JsonMarker + JsonText.Quote(cell.Text), IsText: true, NeedsMarker: true) { HasMarker = true } : cell;
+        if (!cell.Text.AsSpan().ContainsAny('\r', '\0') && (delimiter == ';' || !InnerFormulaPattern.IsMatch(cell.Text)))
+            return cell;
+        return new(JsonMarker + JsonText.Quote(cell.Text).Replace(";", @"\u003B", StringComparison.Ordinal), IsText: true, NeedsMarker: true) { HasMarker = true };
     }
 
     public void Warn(CsvColumn column, string problem)
@@ -115,14 +118,34 @@ internal sealed partial class CsvCells(CsvOptions options, char delimiter, Actio
     private static WrittenCell WriteBytes(JsonElement json, bool isVerbatim) =>
         WriteText(isVerbatim && json.TryGetBytesFromBase64(out var bytes) && bytes is not [] ? @"\x" + Convert.ToHexStringLower(bytes) : JsonText.GetString(json));
 
-    private static WrittenCell WriteText(string text) =>
-        new(text, IsText: true, NeedsMarker: text is not ['{' or '[', ..] && !Guid.TryParseExact(text, "D", out _) && ConvertedTextPattern.IsMatch(text));
+    // .NET accepts a sign at the start of a GUID.
+    private static WrittenCell WriteText(string text) => new(
+        text, IsText: true, NeedsMarker: text is not ['{' or '[', ..] && !(Guid.TryParseExact(text, "D", out _) && char.IsAsciiHexDigit(text[0])) && ConvertedTextPattern.IsMatch(text));
+
+    /// <summary>Reads a cell whose type the schema does not describe. Its column has either text or JSON, unless the quotation marks declare each cell's kind.</summary>
+    private JsonNode? ReadUntyped(CsvColumn column, string text, bool isQuoted)
+    {
+        // An export spells text as a JSON string if the text itself is JSON.
+        var isJson = IsJson(text);
+        var json = isJson ? ParseJson(text) : text;
+        if (Array.Exists(options.TextMembers, member => AreSimilar(member, column.Name)))
+            return isJson && json?.GetValueKind() == JsonValueKind.String && IsJson(json.GetValue<string>()) ? json : text;
+        var (kind, seen) = (json?.GetValueKind(), _untypedColumns.GetValueOrDefault(column.Name));
+        seen.HasText |= !isJson;
+        seen.HasJson |= kind is not (null or JsonValueKind.String);
+        seen.IsUndeclared |= isQuoted ? kind is JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False : !isJson;
+        _untypedColumns[column.Name] = seen;
+        return seen is (true, true, true)
+            ? throw new FormatException(
+                $"is ambiguous, because the column has both text and numbers or other JSON; pass {CommandAdvice.FormatOption("--text", column.Name)} to read all cells as text, or quote exactly the text")
+            : json;
+    }
 
     /// <summary><paramref name="isExact"/> says that a program has written the text, and that no spreadsheet has formatted it.</summary>
-    private JsonNode? ReadValue(CsvColumn column, string text, bool isExact) => column.Kind switch
+    private JsonNode? ReadValue(CsvColumn column, string text, bool isExact, bool isQuoted = false) => column.Kind switch
     {
         CellKind.Text => text,
-        CellKind.Any => IsJson(text) ? ParseJson(text) : text,
+        CellKind.Any => ReadUntyped(column, text, isQuoted),
         CellKind.Json when column.Element is { } element && text is ['{', ..] => ReadArray(element, text),
         CellKind.Json => IsJson(text) ? ParseJson(text) : throw new FormatException("is not JSON; in PostgreSQL, select the column with to_json"),
         CellKind.Integer or CellKind.Decimal or CellKind.Float => ReadNumber(text.Trim().Replace('\u2212', '-'), column.Kind == CellKind.Integer, isExact),

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using CsvHelper;
 using Mosaik.Cli.Collections;
 using Mosaik.Codecs.Json;
+using Mosaik.Diagnostics;
 using Mosaik.Quic;
 using Mosaik.Tables.Protocol;
 using static Mosaik.Cli.Csv.CsvCells;
@@ -12,7 +13,7 @@ namespace Mosaik.Cli.Csv;
 /// <summary>Reads a CSV file as the lines of a JSON Lines import (docs/operations/cli.md#csv).</summary>
 internal sealed class CsvImport
 {
-    private const int MaxTitleRows = 20, MaxQuotedLength = 60, MaxCells = 16_384, MaxInspectedRows = 1000;
+    private const int MaxTitleRows = 20, MaxQuotedLength = 60, MaxCells = 16_384;
     private const int MaxCellLength = 4 * TableLimits.MaxValueBytes; // hexadecimal bytes and indented JSON are longer than their values
 
     private readonly ImportFile _file;
@@ -23,13 +24,11 @@ internal sealed class CsvImport
     private readonly CsvRecord _header;
     private readonly CsvColumn[][] _targets; // for each cell of the header; an id can fill both the key and a member of the value
     private readonly HashSet<string> _headerNames;
-    private readonly TextWriter _stderr;
-    private bool _hasWarnedAboutHeader;
 
     /// <exception cref="ToolException">The file has no header that fits the table.</exception>
     public CsvImport(ImportFile file, CsvTable table, CsvOptions options, TextWriter stderr)
     {
-        (_file, _table, _options, _stderr) = (file, table, options, stderr);
+        (_file, _table, _options) = (file, table, options);
         (_delimiter, _header) = FindHeader();
         _headerNames = ListNames(_header).ToHashSet(StringComparer.Ordinal);
         _targets = Array.ConvertAll(_header.Cells, cell => FindTargets(GetName(cell)));
@@ -44,14 +43,11 @@ internal sealed class CsvImport
             .Where(static target => target.column.Kind is CellKind.Date or CellKind.Time or CellKind.Instant).ToList();
         foreach (var record in dates is [] || options.IsDayFirst is not null ? [] : ReadRows())
             dates.ForEach(target => _cells.LearnDateOrder(target.column, record.Cells.ElementAtOrDefault(target.i).Text ?? ""));
-        IsExport = HasFormOfExport();
     }
 
-    /// <summary>Whether the file is written as an export writes it. Its nulls then come from stored rows, and are not missing text.</summary>
-    public bool IsExport { get; }
-
-    /// <summary>The columns in which the row that was read last has null, although their members are not nullable.</summary>
-    public CsvColumn[] NullColumns { get; private set; } = [];
+    /// <summary>Names the options that may make a row readable, as a continuation of a sentence.</summary>
+    public string Advice => (_options.Null is null && HasColumn(CellKind.Text) ? ", pass --null NULL if empty cells are empty text" : "")
+        + (HasColumn(CellKind.Any) ? ", pass --text MEMBER if a converter expects text in a column of numbers" : "");
 
     /// <summary>Enumerates the rows as JSON objects.</summary>
     /// <exception cref="ToolException">A row is invalid.</exception>
@@ -85,25 +81,11 @@ internal sealed class CsvImport
     private static string FormatNames(IEnumerable<CsvColumn> columns) => string.Join(", ", columns.Select(static column => column.Name));
 
     // Joined exports each start with a byte order mark, which hides a quotation mark, and may mark different columns.
-    private static (string Name, bool IsQuoted) ReadAsHeader(Cell cell) => cell is { IsQuoted: false, Text: ['\ufeff', .. var text] }
-        ? ReadAsHeader(text is ['"', .. var quoted, '"'] ? new(quoted, IsQuoted: true) : new(text, IsQuoted: false))
-        : (GetName(cell), cell.IsQuoted);
+    private static IEnumerable<string> ListNames(CsvRecord record) => record.Cells
+        .Select(static cell => cell.Text.Length <= MaxCells ? Simplify(cell.Text.Trim().Trim('\ufeff', '"', CsvTable.TextMarker)) : cell.Text).Where(static name => name is not "");
 
-    private static IEnumerable<string> ListNames(CsvRecord record) =>
-        record.Cells.Select(static cell => cell.Text.Length <= MaxCells ? Simplify(ReadAsHeader(cell).Name) : cell.Text).Where(static name => name is not "");
-
-    // An export has the exact names of the columns, and quotes all text. A verbatim export has no byte order mark.
-    private bool HasFormOfExport()
-    {
-        var hasExactNames = _header.Cells.Select(GetName).Zip(_targets)
-            .All(cell => Array.Exists(cell.Second, column => column.Name == cell.First) || Array.Exists(_options.Mappings, mapping => mapping.Name == cell.First));
-        if (_header.Line > 1 || !hasExactNames)
-            return false;
-        var quoting = ReadRows().Take(MaxInspectedRows).SelectMany(record => record.Cells.Zip(_targets))
-            .Where(static cell => cell is (not { IsQuoted: false, Text: "" or CsvTable.DefaultMarker }, [{ Kind: CellKind.Text or CellKind.Json or CellKind.Bytes }, ..]))
-            .Select(static cell => cell.First.IsQuoted).ToHashSet();
-        return !quoting.Contains(false) && (quoting.Contains(true) || _file.HasByteOrderMark);
-    }
+    private bool HasColumn(CellKind kind, string? name = null) =>
+        _targets.SelectMany(static columns => columns).Any(column => column.Kind == kind && (name is null || AreSimilar(column.Name, name)));
 
     private (char, CsvRecord) FindHeader()
     {
@@ -158,8 +140,11 @@ internal sealed class CsvImport
                 return $"--column names the member {Quote(member)}, but the table's columns are {FormatNames(_table.Columns)}";
         }
 
+        if (Array.Find(_options.TextMembers, member => !HasColumn(CellKind.Any, member)) is { } typed)
+            return $"--text names {Quote(typed)}, which is not a column of a member with its own converter";
         if (names.Where((name, i) => name is not "" && _targets[i] is [] && !Array.Exists(_options.Mappings, mapping => AreSimilar(mapping.Name, name))).FirstOrDefault() is { } unknown)
-            return $"the column {Quote(unknown)} is none of {FormatNames(_table.Columns)}; map it with --column \"{unknown}=MEMBER\", or skip it with --column \"{unknown}=\"";
+            return $"the column {Quote(unknown)} is none of {FormatNames(_table.Columns)}; map it with {CommandAdvice.FormatOption("--column", unknown + "=MEMBER")}, "
+                + $"or skip it with {CommandAdvice.FormatOption("--column", unknown + "=")}";
         if (_targets.SelectMany(static columns => columns).CountBy(static column => column.Name, StringComparer.Ordinal).FirstOrDefault(static count => count.Value > 1).Key is { } repeated)
             return $"several columns stand for {repeated}";
         return ListMissing(static column => column.IsRequired) is [_, ..] missing ? $"the header lacks a column for {missing}, which a row requires" : null;
@@ -167,23 +152,9 @@ internal sealed class CsvImport
 
     private string ListMissing(Func<CsvColumn, bool> filter) => FormatNames(_table.Columns.Except(_targets.SelectMany(static columns => columns)).Where(filter));
 
-    // The header's names in another order, case or quoting may be data, unless a byte order mark shows that another file starts there.
-    private void CheckRepeatedHeader(CsvRecord record)
-    {
-        if (record.Cells.Select(ReadAsHeader).SequenceEqual(_header.Cells.Select(ReadAsHeader)))
-            throw new FormatException("the row repeats the header; remove that line, or import joined files one by one");
-        if (!ListNames(record).All(_headerNames.Contains) || !_headerNames.SetEquals(ListNames(record)))
-            return;
-        if (record.Cells[0] is { IsQuoted: false, Text: ['\ufeff', ..] })
-            throw new FormatException("the row repeats the header's names after a byte order mark, so another file starts there; import joined files one by one");
-        if (!_hasWarnedAboutHeader)
-        {
-            _stderr.WriteLine(UntrustedText.SanitizeLine(
-                $"warning: line {record.Line} of {_file.DisplayName} resembles the header, but is read as a row; if it is a header, import joined files one by one"));
-        }
-
-        _hasWarnedAboutHeader = true;
-    }
+    // An export quotes its text, but not its header, so a row of quoted names is data.
+    private bool RepeatsHeader(CsvRecord record) => ListNames(record).All(_headerNames.Contains) && _headerNames.SetEquals(ListNames(record))
+        && (Array.Exists(record.Cells, static cell => !cell.IsQuoted) || Array.TrueForAll(_header.Cells, static cell => cell.IsQuoted));
 
     private JsonObject ReadItem(CsvRecord record)
     {
@@ -191,12 +162,12 @@ internal sealed class CsvImport
             throw new FormatException($"the row has more than {MaxCells} cells");
         if (record.IsMalformed)
             throw new FormatException("a quotation mark is misplaced or not closed; enclose the whole cell in quotation marks, and double those inside it");
-        CheckRepeatedHeader(record);
+        if (RepeatsHeader(record))
+            throw new FormatException("the row repeats the header; remove that line, or import joined files one by one");
         var hasUnnamedCell = record.Cells.Where((cell, i) => cell.Text is not "" && (i >= _targets.Length || GetName(_header.Cells[i]) is "")).Any();
         if (hasUnnamedCell || record.Cells.Length <= Array.FindLastIndex(_header.Cells, static cell => GetName(cell) is not ""))
             throw new FormatException($"the row has {record.Cells.Length} cells, which do not match the header's named columns; quote each cell that contains the separator");
 
-        NullColumns = [];
         var item = new JsonObject();
         if (_table.HasValueMembers || _table.HasEmptyValue)
             item[CsvTable.ValueField] = new JsonObject();
@@ -227,19 +198,15 @@ internal sealed class CsvImport
         // A file that pads its header after or before the separators pads its cells too.
         var isPadded = !cell.IsQuoted && !header.IsQuoted && header.Text.AsSpan().Trim().Length < header.Text.Length;
         var text = isPadded ? cell.Text.Trim() : cell.Text;
+        if (!cell.IsQuoted && (text is "NULL" or @"\N") && text != _options.Null)
+            throw new FormatException($"is ambiguous; pass --null '{text}' to read it as null, or put it in quotation marks to read it as text");
         var isText = column.Kind is CellKind.Text or CellKind.Any or CellKind.Bytes;
         if (_options.Null is null && text is "" && cell.IsQuoted && isText && column is { IsNullable: true, IsAnnotatedNotNull: false } && Array.TrueForAll(_header.Cells, static name => name.IsQuoted))
             throw new FormatException("is ambiguous, because the file quotes every cell; pass --null \"\" to read it as null, or --null NULL to read it as empty text");
         var isNull = (_options.Null is { } marker ? text == marker : text is "" && !cell.IsQuoted) || (!isText && string.IsNullOrWhiteSpace(text));
         if (isNull && !column.IsNullable)
-            throw new FormatException($"stands for null, but a row requires {column.Name}{(isText ? "; pass --null NULL to read empty cells as empty text" : "")}");
-        if (isNull && column.IsAnnotatedNotNull)
-        {
-            NullColumns = [.. NullColumns, column];
-            _cells.Warn(column, $"has cells that are read as null, although its member is not nullable{(isText ? "; pass --null NULL to read empty cells as empty text" : "")}");
-        }
-
-        return isNull ? null : _cells.Read(column, text, hasMarkers: header.Text.StartsWith(CsvTable.TextMarker));
+            throw new FormatException($"stands for null, but a row requires {column.Name}{(isText ? "; pass --null NULL to read empty cells as empty text" : "; fill in the cell")}");
+        return isNull ? null : _cells.Read(column, text, cell.IsQuoted, hasMarkers: header.Text.StartsWith(CsvTable.TextMarker));
     }
 
     // An export quotes a key of empty text, so its row is not blank.
@@ -251,30 +218,27 @@ internal sealed class CsvImport
         var dialect = CsvReaderOptions.Default with { Separator = delimiter, HasHeader = false, TrackLineNumbers = true, MaxRecordSize = ImportFile.MaxLineBytes };
         using var text = _file.OpenText(_options.Encoding);
         using var parser = CsvReader.Create(text, dialect, leaveOpen: true);
-        while (ReadRecord(parser) is { } record)
+        while (ReadRecord(parser, text) is { } record)
             yield return record;
     }
 
-    private CsvRecord? ReadRecord(CsvReader parser)
+    private CsvRecord? ReadRecord(CsvReader parser, StreamReader reader)
     {
         try
         {
             if (!parser.Read())
                 return null;
         }
-        catch (Exception error) when (error is DecoderFallbackException or CsvFormatException)
+        catch (CsvFormatException error)
         {
-            throw new ToolException(error is CsvFormatException format
-                ? $"line {format.LineNumber} of {_file.DisplayName} starts a row of more than 32 MiB, or a quotation mark that is not closed; nothing was imported"
-                : $"{_file.DisplayName} is not text in the encoding {_options.Encoding?.WebName ?? "UTF-8 or UTF-16"}; save it as \"CSV UTF-8\", "
-                    + "or pass its encoding, such as --encoding windows-1252 for Excel in Western Europe and America; nothing was imported");
+            throw new ToolException($"line {error.LineNumber} of {_file.DisplayName} starts a row of more than 32 MiB, or a quotation mark that is not closed; nothing was imported");
         }
 
         // The parser recovers from wrong quoting, which a title may have, but a row must not.
         var (cells, isMalformed) = (new Cell[Math.Min(parser.FieldCount, MaxCells + 1)], false);
         for (var i = 0; i < cells.Length; i++)
         {
-            var (text, raw) = (parser.GetString(i), Encoding.UTF8.GetString(parser.GetRawSpan(i)));
+            var (text, raw) = (parser.GetString(i), _file.RequireText(reader, Encoding.UTF8.GetString(parser.GetRawSpan(i)), parser.LineNumber));
             cells[i] = new(text, IsQuoted: raw.TrimStart(' ').StartsWith('"'));
             isMalformed |= cells[i].IsQuoted && raw != $"\"{text.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
         }

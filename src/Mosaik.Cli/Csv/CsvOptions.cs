@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text;
+using Mosaik.Cli.Collections;
 
 namespace Mosaik.Cli.Csv;
 
@@ -22,7 +23,7 @@ internal sealed record CsvOptions
 
     private static readonly Option<bool> ProtectNumbersOption = new("--protect-numbers")
     {
-        Description = "Writes the CSV numbers that a spreadsheet may round or misread, such as 1.234, as text, which a sum skips. Default: the export warns about them.",
+        Description = "Writes CSV numbers as text if a spreadsheet may round or misread them, such as 123456789012 or 1.234. A sum skips them. Default: the export warns about them.",
     };
 
     private static readonly Option<bool> ArraysOption = new("--arrays") { Description = "Writes lists in CSV as PostgreSQL arrays, such as {1,2}. Default: lists are JSON." };
@@ -45,7 +46,7 @@ internal sealed record CsvOptions
     private static readonly Option<string> NullOption = new("--null")
     {
         HelpName = "TEXT",
-        Description = "The CSV cell that stands for null, with or without quotation marks. Default: an empty cell without quotation marks.",
+        Description = "The CSV cell that stands for null, with or without quotation marks. Default: an empty cell without quotation marks. An unquoted NULL or \\N is refused.",
     };
 
     private static readonly Option<string[]> ColumnOption = new("--column")
@@ -54,11 +55,17 @@ internal sealed record CsvOptions
         Description = "Maps a CSV column to a member of another name, such as id=key, or skips the column if MEMBER is empty. Can be repeated.",
     };
 
+    private static readonly Option<string[]> TextOption = new("--text")
+    {
+        HelpName = "MEMBER",
+        Description = "Reads the CSV cells of a member with its own converter as text, even if they look like numbers or other JSON. Can be repeated.",
+    };
+
     public static Option[] ExportOptions => [CsvOption, DelimiterOption, DecimalOption, VerbatimOption, ProtectNumbersOption, ArraysOption];
 
     public static Option[] TableExportOptions => [.. ExportOptions, ColumnOption];
 
-    public static Option[] ImportOptions => [CsvOption, DelimiterOption, DecimalOption, DateOrderOption, TimeZoneOption, NullOption, ColumnOption, EncodingOption];
+    public static Option[] ImportOptions => [CsvOption, DelimiterOption, DecimalOption, DateOrderOption, TimeZoneOption, NullOption, ColumnOption, TextOption, EncodingOption];
 
     public char? Delimiter { get; init; }
 
@@ -77,6 +84,8 @@ internal sealed record CsvOptions
     public TimeZoneInfo? TimeZone { get; init; }
 
     public string? Null { get; init; }
+
+    public string[] TextMembers { get; init; } = [];
 
     public (string Name, string Member)[] Mappings { get; init; } = [];
 
@@ -111,6 +120,7 @@ internal sealed record CsvOptions
         IsDayFirst = parseResult.GetValue(DateOrderOption) is { } order ? order == "dmy" : null,
         TimeZone = parseResult.GetValue(TimeZoneOption) is { } zone ? TimeZoneInfo.FindSystemTimeZoneById(zone) : null,
         Null = parseResult.GetValue(NullOption),
+        TextMembers = parseResult.GetValue(TextOption) ?? [],
         Mappings = Array.ConvertAll(parseResult.GetValue(ColumnOption) ?? [], static text => (text[..text.LastIndexOf('=')], text[(text.LastIndexOf('=') + 1)..])),
     };
 
@@ -118,8 +128,8 @@ internal sealed record CsvOptions
     {
         try
         {
-            return CodePagesEncodingProvider.Instance.GetEncoding(name, EncoderFallback.ExceptionFallback, DecoderFallback.ExceptionFallback)
-                ?? Encoding.GetEncoding(name, EncoderFallback.ExceptionFallback, DecoderFallback.ExceptionFallback);
+            return CodePagesEncodingProvider.Instance.GetEncoding(name, EncoderFallback.ExceptionFallback, ImportFile.InvalidBytes)
+                ?? Encoding.GetEncoding(name, EncoderFallback.ExceptionFallback, ImportFile.InvalidBytes);
         }
         catch (Exception error) when (error is ArgumentException or NotSupportedException)
         {

@@ -140,7 +140,7 @@ internal sealed record CsvColumn(string Name, string[] Path, CellKind Kind)
 
 internal enum CellKind
 {
-    /// <summary>A type with a converter. A cell is JSON if it is valid JSON, and otherwise text.</summary>
+    /// <summary>A type with a converter. The cells of a column are either JSON or text.</summary>
     Any,
     Json,
     Text,

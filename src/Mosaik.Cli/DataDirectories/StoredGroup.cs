@@ -15,9 +15,6 @@ internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety
 {
     public const string MetadataFileName = "group";
 
-    /// <summary>The prefix of the text that <see cref="DescribeError"/> returns for corrupted data.</summary>
-    public const string CorruptedPrefix = "corrupted: ";
-
     /// <summary>Whether the group has a voter set, and therefore needs a quorum.</summary>
     public bool HasVoterSet => Safety.VoterCount > 0;
 
@@ -41,7 +38,7 @@ internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety
 
     /// <summary>Describes a read error, without a trailing period so that the text can be embedded in another message.</summary>
     public static string DescribeError(Exception error) =>
-        error is JournalDamagedException ? CorruptedPrefix + error.Message : error.Message.TrimEnd('.');
+        error is JournalDamagedException ? $"corrupted: {error.Message}" : error.Message.TrimEnd('.');
 
     /// <summary>Returns the files that a node needs to start. Segments omit the unused space after their last batch.</summary>
     public IEnumerable<(string Name, FrozenFile File)> GetRequiredFiles(FrozenDirectory directory)

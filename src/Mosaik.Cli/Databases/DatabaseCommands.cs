@@ -4,6 +4,7 @@ using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Csv;
 using Mosaik.Cli.Groups;
+using Mosaik.Diagnostics;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
@@ -109,8 +110,8 @@ internal static class DatabaseCommands
         var target = SchemaObject.List(state, declaredIds: []).Where(IsSelected).ToList() switch
         {
             [var only] => only,
-            [] => throw new ToolException($"the table '{path.Table}' has no index '{index}'; run 'mosaik database show {path.Database}' to list the indexes"),
-            _ => throw new ToolException($"several indexes are named '{index}'; pass the id that 'mosaik database show {path.Database}' prints"),
+            [] => throw new ToolException($"the table '{path.Table}' has no index '{index}'; run 'mosaik database show {CommandAdvice.FormatArguments(path.Database)}' to list the indexes"),
+            _ => throw new ToolException($"several indexes are named '{index}'; pass the id that 'mosaik database show {CommandAdvice.FormatArguments(path.Database)}' prints"),
         };
         var title = UntrustedText.SanitizeLine(target.Title);
         var isUnopened = !(await RequireUnusedAsync()).IsUnused;
@@ -123,7 +124,7 @@ internal static class DatabaseCommands
         if (!parseResult.GetValue(ClusterCommands.Yes))
             await RequireUnusedAsync(); // a deployment may have started while the prompt was open
         if (!await database.DropAsync([target.Id], cancellation))
-            throw new ToolException($"a replica changed the schema at the same time, so {title} was kept or created again; check 'mosaik database show {path.Database}'");
+            throw new ToolException($"a replica changed the schema at the same time, so {title} was kept or created again; check 'mosaik database show {CommandAdvice.FormatArguments(path.Database)}'");
         await parseResult.InvocationConfiguration.Error.WriteLineAsync($"dropped {title}");
 
         bool IsSelected(SchemaObject item) => item.Table == state.Catalog.GetDisplayName(table) && (item.IsIndex ? item.Index == index || item.IdText == index : index is null);

@@ -27,16 +27,6 @@ internal static class ListCommand
     /// <summary>Returns whether a readable group is intact or a stale copy, which lacks data that it once reported as durable.</summary>
     public static string GetCondition(StoredGroup group) => group.Metadata.Condition == JournalCondition.StaleCopy ? StaleCopy : Intact;
 
-    /// <summary>Maps a condition to its legacy value in the JSON field <c>condition</c>, which existing scripts depend on.</summary>
-    private static string ToLegacyJsonValue(string condition) => condition switch
-    {
-        Intact => "whole",
-        StaleCopy => "old copy",
-        _ when condition.StartsWith(StoredGroup.CorruptedPrefix, StringComparison.Ordinal) =>
-            $"damaged: {condition[StoredGroup.CorruptedPrefix.Length..]}",
-        _ => condition,
-    };
-
     private static int Run(ParseResult parseResult)
     {
         var node = NodeDirectory.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory));
@@ -55,7 +45,7 @@ internal static class ListCommand
                     ("id", id), ("name", metadata?.Name), ("label", metadata?.Label), ("safety", group?.Metadata.Safety), ("bytes", bytes),
                     ("term", group?.Log.Last.Term.Value),
                     ("last", group?.Log.Last.Index.Value), ("committed", group?.CommitIndex),
-                    ("condition", ToLegacyJsonValue(condition)), ("running", isRunning), ("integrity", condition)));
+                    ("running", isRunning), ("integrity", condition)));
             }
 
             table.Add(

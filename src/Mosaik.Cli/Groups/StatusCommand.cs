@@ -94,7 +94,7 @@ internal static class StatusCommand
 
     private static IEnumerable<string> FormatJson(GroupView group, List<Member> members, NetworkOverview overview) => members.Select(m => JsonLine.Format(
         ("group", group.Id), ("name", OverviewJson.GetJsonValue(group, overview)), ("leader", group.Leader),
-        ("group.unavailableReason", FindWriteBlocker(group)), ("node", m.Node), ("role", m.Role),
+        ("unavailableReason", FindWriteBlocker(group)), ("node", m.Node), ("role", m.Role),
         ("voter", m.IsVoter), ("committed", m.Status?.Committed.Value), ("last", m.Status?.LogEnd.Value), ("diskBytes", m.Persistence?.Disk?.Bytes),
         ("flushes", m.Persistence?.Disk?.FlushCount), ("flushMs", m.MeanFlushTime?.TotalMilliseconds),
         ("label", group.Name), ("nodeLabel", overview.GetNodeName(m.Node))));

@@ -80,8 +80,7 @@ internal static partial class JobsCommand
                 $"no {noun} has the number {string.Join(" or ", missingNumbers)}; see 'mosaik jobs show', and select another state with --state");
     }
 
-    // The replica has just caught up with the leader, so a local read is current. A query to the leader is avoided, because it would
-    // raise the queue's feature level (the version of the state machine that all members must support).
+    // The replica has just caught up with the leader, so a local read is current.
     private static JobStatus GetRequiredJob(JobDriver queue, string id) => queue.Read(replica => JobQueries.FindStatus(replica, id))
         ?? throw new ToolException(
             $"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");

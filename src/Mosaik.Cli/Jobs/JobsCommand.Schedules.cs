@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Mosaik.Cli.Groups;
+using Mosaik.Diagnostics;
 using Mosaik.Jobs.Driver;
 
 namespace Mosaik.Cli.Jobs;
@@ -28,6 +29,6 @@ internal static partial class JobsCommand
             var name = node.ParseResult.GetRequiredValue(Schedule);
             var operation = getOperation(queue.Schedules); // returns false if the schedule does not exist
             if (!await TranslateErrorsAsync(operation(name, cancellation)))
-                throw new ToolException($"the work queue '{queue.Name}' has no schedule '{name}'; see 'mosaik jobs schedules list {queue.Name}'");
+                throw new ToolException($"the work queue '{queue.Name}' has no schedule '{name}'; see 'mosaik jobs schedules list {CommandAdvice.FormatArguments(queue.Name)}'");
         });
 }

@@ -8,7 +8,7 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 // Lists and reads rows by their ids, for job control and for the rows that overtake a blocked row.
 internal sealed partial class SqlOutboxStore
 {
-    public IEnumerable<string> GetAddresses(JobDriver queue, bool isJobUnknown) =>
+    public IEnumerable<string> GetAddresses(JobDriver queue) =>
         groupsContext.Cluster.GetLocalIds().Select(id => FormatAddress(queue, id)).Prepend(FormatAddress(queue, cluster: null));
 
     public ValueTask CatchUpAsync(TimeSpan timeout, CancellationToken cancellationToken) => default;

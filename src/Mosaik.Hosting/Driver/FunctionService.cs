@@ -18,8 +18,6 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
     private Task _ordinaryCalls = Task.CompletedTask;
     private Task _drainLimit = Task.CompletedTask;
 
-    private IEnumerable<Type> HandlerTypes => provider.GetKeyedServices<HostedFunction>(node).Select(static function => function.HandlerType);
-
     public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public override Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -32,11 +30,11 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
         var scope = provider.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
         {
-            foreach (var type in HandlerTypes)
-                scope.ServiceProvider.GetRequiredService(type);
+            foreach (var function in provider.GetKeyedServices<HostedFunction>(node))
+                _drain.OnHandlerResolved(scope.ServiceProvider.GetRequiredService(function.HandlerType));
         }
 
-        _drain.Add(node, this, HandlerTypes, token => _ordinaryCalls = DrainAsync(isLeaderOnly: false, token));
+        _drain.Add(token => _ordinaryCalls = DrainAsync(isLeaderOnly: false, token));
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -75,7 +73,7 @@ internal sealed class FunctionService(IServiceProvider provider, NodeRegistratio
         foreach (var function in provider.GetKeyedServices<HostedFunction>(node))
             _handlers.Add(function.Serve(provider).Driver);
         if (_handlers.Exists(static handler => handler.Options.GetLeadershipToken is not null))
-            _drain.Add(node, this, HandlerTypes, token => DrainAsync(isLeaderOnly: true, token), isLast: true); // their calls cannot fail over while this node leads
+            _drain.Add(token => DrainAsync(isLeaderOnly: true, token), isLast: true); // their calls cannot fail over while this node leads
     }
 
     private async Task DrainAsync(bool isLeaderOnly, CancellationToken cancellationToken)

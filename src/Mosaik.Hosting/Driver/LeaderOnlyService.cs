@@ -16,8 +16,6 @@ internal sealed class LeaderOnlyService(IServiceProvider provider, NodeComponent
 {
     private LeaderServiceSupervisor? _supervisor;
 
-    public Type ServiceType => serviceType;
-
     public Task StartAsync(CancellationToken cancellationToken)
     {
         if (provider.IsDesignTime)

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Mosaik.Diagnostics;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Networking;
 
@@ -24,9 +23,9 @@ internal sealed class NetworkHealthCheck(IServiceProvider provider, NodeRegistra
             if (health.Problems is [var worstProblem, ..])
             {
                 data["code"] = worstProblem.Code;
-                AddUnderCurrentAndFormerName("problem.cause", worstProblem.Cause);
-                AddUnderCurrentAndFormerName("problem.impact", worstProblem.Impact);
-                AddUnderCurrentAndFormerName("problem.fix", worstProblem.Fix);
+                data["cause"] = worstProblem.Cause;
+                data["impact"] = worstProblem.Impact;
+                data["fix"] = worstProblem.Fix;
             }
 
             var status = health.Level switch
@@ -36,8 +35,6 @@ internal sealed class NetworkHealthCheck(IServiceProvider provider, NodeRegistra
                 _ => context.Registration.FailureStatus,
             };
             return new HealthCheckResult(status, health.Headline, data: data);
-
-            void AddUnderCurrentAndFormerName(string name, string text) => Array.ForEach(FormerNames.GetPropertyNames(name), key => data[key] = text);
         }
         catch (NetworkClosedException)
         {

@@ -26,14 +26,16 @@ internal sealed class StreamHandlerService<T, THandler>(IServiceProvider provide
     {
         if (provider.IsDesignTime)
             return;
+        var drain = provider.GetRequiredService<DrainPhase>();
         var scope = provider.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
         {
             var handler = scope.ServiceProvider.GetRequiredService<THandler>();
+            drain.OnHandlerResolved(handler);
             _singleton = IsSingleton ? handler : null;
         }
 
-        provider.GetRequiredService<DrainPhase>().Add(node, this, [typeof(THandler)], StopAsync);
+        drain.Add(StopAsync);
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 

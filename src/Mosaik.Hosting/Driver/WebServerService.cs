@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
@@ -8,7 +9,7 @@ namespace Mosaik.Hosting.Driver;
 internal static class WebServerService
 {
     // This package also serves worker services, so it cannot reference ASP.NET Core.
-    private const string AssemblyName = "Microsoft.AspNetCore.Hosting";
+    private const string AssemblyName = "Microsoft.AspNetCore.Hosting", ServerTypeName = "Microsoft.AspNetCore.Hosting.Server.IServer";
 
     /// <summary>
     /// Returns the service if only the <see cref="DrainPhase"/> delays its stop, as in a <c>WebApplication</c>. Any other service that precedes
@@ -25,6 +26,11 @@ internal static class WebServerService
         // A third-party container can have further registrations.
         return provider.GetService<IHostedService>() is { } server && IsWebServer(server.GetType()) ? server : null;
     }
+
+    /// <summary>Whether a constructor of the class has an <c>IServer</c> parameter, which is how code finds the address of its own host.</summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "The constructors that the container calls are preserved.")]
+    public static bool IsReceivedBy(Type type) =>
+        type.GetConstructors().SelectMany(static constructor => constructor.GetParameters()).Any(static parameter => parameter.ParameterType.FullName == ServerTypeName);
 
     private static bool IsWebServer(Type? type) => type?.Assembly.GetName().Name == AssemblyName;
 

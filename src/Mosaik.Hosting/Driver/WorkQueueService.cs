@@ -42,16 +42,16 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
 
         // Resolve each handler once, so that a missing dependency fails the startup. Otherwise every queued job would fail and become a
         // dead letter.
-        var types = registration.Middleware.Concat(registration.Handlers.Select(static handler => handler.ServiceType)).ToList();
+        var drain = provider.GetRequiredService<DrainPhase>();
         var scope = provider.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
         {
-            foreach (var type in types)
-                scope.ServiceProvider.GetRequiredService(type);
+            foreach (var type in registration.Middleware.Concat(registration.Handlers.Select(static handler => handler.ServiceType)))
+                drain.OnHandlerResolved(scope.ServiceProvider.GetRequiredService(type));
         }
 
         if (_workers.Count > 0)
-            provider.GetRequiredService<DrainPhase>().Add(node, this, types, StopAsync);
+            drain.Add(StopAsync);
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 

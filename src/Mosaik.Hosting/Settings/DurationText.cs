@@ -49,8 +49,10 @@ internal static class DurationText
     {
         if (text.Split(':') is [var hours, _, _] && ParseNumber(hours) >= 24 && !hours.Contains('.', StringComparison.Ordinal))
             throw CreateException(text, $"is ambiguous, because .NET reads a first number above 23 as days. Write {hours}h or {hours}d");
+        if (text.Split(':') is [var first, var second] && ParseNumber(first) is not null && ParseNumber(second) is not null)
+            throw CreateException(text, $"is ambiguous, because it can start with minutes or with hours. Write {first}m{second}s or {first}h{second}m");
         if (text.Contains(':', StringComparison.Ordinal))
-            return TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time) ? time.TotalSeconds : null;
+            return text.AsSpan().Count(':') > 1 && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time) ? time.TotalSeconds : null;
         if (text is not ['P' or 'p', _, ..])
             return ParseNumber(text) ?? SumUnits(text);
 

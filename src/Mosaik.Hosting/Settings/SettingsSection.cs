@@ -15,11 +15,12 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
     private static readonly string[] EssentialNames = ["Network", "Key", "Secret", "BackupKey", "DataDirectory", "Replicas", "Safety"];
 
     private readonly IConfigurationSection? _section = configuration?.GetSection(path);
+    private readonly IConfigurationRoot? _root = configuration as IConfigurationRoot;
 
     public SettingsSection(IConfigurationSection section)
         : this(null, section.Path) => _section = section;
 
-    public SettingsSection GetSection(string name) => _section is null ? new(null, $"{path}:{name}") : new(_section.GetSection(name));
+    public SettingsSection GetSection(string name) => _section is null || _root is not null ? new(_root, $"{path}:{name}") : new(_section.GetSection(name));
 
     /// <summary>Returns a trimmed value, or null if it is not set or empty.</summary>
     public string? GetString(string name)
@@ -39,26 +40,32 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
     public T GetValue<T>(string name, Func<string, T> parse, T defaultValue) => GetString(name) is { } text ? ParseValue(name, text, parse) : defaultValue;
 
     /// <summary>
-    /// Returns a parsed list. A single value, such as an environment variable, is split into items. Empty items are skipped, because
-    /// overriding an item with an empty string is the only way to remove an item that another configuration source has set.
+    /// Returns the parsed list of the last source that sets it. A single value, such as an environment variable, is split into items. Empty
+    /// items are skipped.
     /// </summary>
     /// <param name="name">The name of the setting.</param>
     /// <param name="parse">Parses an item.</param>
     /// <param name="split">Splits a single value into items, or null to split at commas.</param>
     public IReadOnlyList<T> GetList<T>(string name, Func<string, T> parse, Func<string, IEnumerable<string>>? split = null)
     {
-        if (_section?.GetSection(name) is not { } setting)
+        List<ListSource> sources = _section is null ? [] : [.. _root is null ? ListSource.FindAll(_section, name) : ListSource.FindAll(_root, $"{path}:{name}")];
+        if (sources is not [.., var last])
             return [];
         var list = new List<T>();
-        foreach (var text in (split ?? ListText.Split)(Trim(name, setting.Value ?? "")))
+        foreach (var text in (split ?? ListText.Split)(Trim(name, last.Text ?? "")))
             list.Add(ParseValue(name, text, parse));
-        foreach (var item in setting.GetChildren())
+        var hasSingleValue = list.Count > 0;
+        foreach (var (key, value) in last.Items)
         {
-            var itemName = $"{name}:{item.Key}";
-            if (Trim(itemName, item.Value ?? throw CreateException(itemName, "must be a string")) is { Length: > 0 } text)
+            var itemName = $"{name}:{key}";
+            if (Trim(itemName, value ?? throw CreateException(itemName, "must be a string")) is { Length: > 0 } text)
                 list.Add(ParseValue(itemName, text, parse));
         }
 
+        if (hasSingleValue && last.Items.Count > 0)
+            throw CreateException(name, "is set both as one value and as separate items. Remove one of the two forms");
+        if (last.IsPartial && sources.SkipLast(1).Any(source => source.HasValueBesides(last)))
+            throw CreateException(name, "has only some items in its last configuration source, which replaces the whole list. Set all items there, for example as one comma-separated value");
         return list;
     }
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Security.Cryptography;
 using Org.BouncyCastle.Math.EC.Rfc8032;
 
@@ -11,8 +10,7 @@ namespace Mosaik.Quic.Crypto;
 /// The public key is always derived from the private key, because signing with a mismatched public key would reveal the
 /// private key. Signing is thread-safe. Disposing zeroes the key and must not run concurrently with signing.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Ed25519SigningKey : IDisposable
+internal sealed class Ed25519SigningKey : IDisposable
 {
     private readonly byte[] _expandedKey = new byte[SHA512.HashSizeInBytes];
     private readonly byte[] _publicKey = new byte[Ed25519Strict.PublicKeyLength];

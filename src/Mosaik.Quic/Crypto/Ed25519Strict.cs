@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Runtime.InteropServices;
 using Org.BouncyCastle.Math.EC.Rfc7748;
 using Org.BouncyCastle.Math.EC.Rfc8032;
@@ -17,8 +16,7 @@ namespace Mosaik.Quic.Crypto;
 /// are immutable and are published with a single reference write. At worst, concurrent threads validate the same key twice.</para>
 /// <para>Verification takes variable time, which is safe because all its inputs are public. Signing takes constant time.</para>
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Ed25519Strict
+internal static class Ed25519Strict
 {
     /// <summary>The length of a private seed, in bytes.</summary>
     public const int SeedLength = 32;

@@ -11,8 +11,7 @@ internal sealed class RelayCertificate
 {
     private static readonly TimeSpan ReloadCheckInterval = TimeSpan.FromSeconds(10);
 
-    // Certificates are usually renewed a month before they expire, so with two weeks left the renewal was probably missed.
-    private static readonly TimeSpan ExpiryWarningPeriod = TimeSpan.FromDays(14);
+    private static readonly TimeSpan MaxExpiryWarningPeriod = TimeSpan.FromDays(14);
     private static readonly TimeSpan WarningInterval = TimeSpan.FromDays(1);
 
     private readonly Lock _lock = new();
@@ -92,9 +91,12 @@ internal sealed class RelayCertificate
         var (notBefore, notAfter) = (new DateTimeOffset(certificate.NotBefore), new DateTimeOffset(certificate.NotAfter));
         if (now - _warnedAt < WarningInterval)
             return;
+
+        // Certificates are usually renewed when a third of their lifetime is left, so with a sixth left the renewal was probably missed.
+        var warningPeriod = TimeSpan.FromTicks(Math.Min((notAfter - notBefore).Ticks / 6, MaxExpiryWarningPeriod.Ticks));
         if (now < notBefore)
             RelayServerLog.CertificateNotYetValid(_logger, notBefore);
-        else if (now > notAfter - ExpiryWarningPeriod)
+        else if (now > notAfter - warningPeriod)
             RelayServerLog.CertificateExpiring(_logger, notAfter);
         else
             return;
@@ -113,10 +115,10 @@ internal sealed class RelayCertificate
                     return $"{path} is too large to be a certificate or key file.";
                 var text = File.ReadAllText(path);
                 if (text.Contains("ENCRYPTED", StringComparison.Ordinal))
-                    return $"the key in {path} is encrypted. Remove the password with: openssl pkey -in {path} -out NEW";
+                    return $"the key in {path} is encrypted. Remove the password with: openssl pkey -in FILE -out NEW";
                 if (!text.Contains("-----BEGIN ", StringComparison.Ordinal))
-                    return $"{path} is not a PEM file. Convert a DER file with 'openssl x509 -inform der -in {path} "
-                        + $"-out NEW', or a PFX file with 'openssl pkcs12 -nodes -in {path} -out NEW'.";
+                    return $"{path} is not a PEM file. Convert a DER file with 'openssl x509 -inform der -in FILE "
+                        + "-out NEW', or a PFX file with 'openssl pkcs12 -nodes -in FILE -out NEW'.";
             }
         }
         catch (Exception error) when (IsLoadError(error))

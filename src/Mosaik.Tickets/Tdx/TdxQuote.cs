@@ -12,12 +12,12 @@ public sealed class TdxQuote
 {
     // A quote is: header, body, 32-bit size of the signature data, signature data (signature, attestation key, certification data).
     // A descriptor, which is a 16-bit type and a 32-bit size, precedes the certification data and, in version 5, the body.
-    // The body has one layout for TDX 1.0 (Tdx10), and a longer one for TDX 1.5 (Tdx15).
-    private const int HeaderBytes = 48, Tdx10BodyBytes = 584, Tdx15BodyBytes = 648, SignatureBytes = 64, KeyBytes = 64, DescriptorBytes = 6;
+    // The body has one layout for TDX 1.0 (Tdx10). TDX 1.5 (Tdx15) appends fields to it, and the extended body of TDX 1.5 appends more.
+    private const int HeaderBytes = 48, Tdx10BodyBytes = 584, Tdx15BodyBytes = 648, ExtendedBodyBytes = 885, SignatureBytes = 64, KeyBytes = 64, DescriptorBytes = 6;
     private const int VersionOffset = 0, KeyTypeOffset = 2, TeeTypeOffset = 4; // in the header
     private const int AttributesOffset = 120, MrtdOffset = 136, RtmrOffset = 328, ReportDataOffset = 520; // in the body
     private const int CertificationOffset = SignatureBytes + KeyBytes + DescriptorBytes; // in the signature data
-    private const int EcdsaP256 = 2, TeeTdx = 0x81, Tdx10BodyType = 2, Tdx15BodyType = 3;
+    private const int EcdsaP256 = 2, TeeTdx = 0x81, Tdx10BodyType = 2, Tdx15BodyType = 3, ExtendedBodyType = 4;
 
     private readonly ReadOnlyMemory<byte> _body;
 
@@ -95,8 +95,8 @@ public sealed class TdxQuote
         var (bodyOffset, bodyBytes) = ReadUInt16(bytes, VersionOffset) switch
         {
             4 => (HeaderBytes, Tdx10BodyBytes),
-            5 when bodyDescriptor is (Tdx10BodyType, Tdx10BodyBytes) => (HeaderBytes + DescriptorBytes, Tdx10BodyBytes),
-            5 when bodyDescriptor is (Tdx15BodyType, Tdx15BodyBytes) => (HeaderBytes + DescriptorBytes, Tdx15BodyBytes),
+            5 when bodyDescriptor is (Tdx10BodyType, Tdx10BodyBytes) or (Tdx15BodyType, Tdx15BodyBytes) or (ExtendedBodyType, ExtendedBodyBytes) =>
+                (HeaderBytes + DescriptorBytes, (int)bodyDescriptor.Size),
             _ => (0, 0), // unsupported
         };
         var bodyEnd = bodyOffset + bodyBytes;

@@ -96,7 +96,7 @@ function renderColumnHeader(tableId, column) {
 const createNumberColumn = (title, field, format = formatCount) => ({ title, class: 'number', cell: row => format(row[field]), sort: row => row[field] });
 
 /** An avoided or slow handler or a hot key does not affect the cluster's health, but ranks like a warning. */
-const getTrouble = row => row.trouble ?? Number(row.avoided > 0 || row.slow > 0 || withChildren([row]).some(table => table.isHot));
+const getTrouble = row => row.level || Number(row.avoided > 0 || row.slow > 0 || withChildren([row]).some(table => table.isHot));
 
 /** Applies the filter box to rows, and puts rows with problems first. */
 function filterRows(rows, getTexts) {

@@ -19,14 +19,9 @@ async function request(url, parameters, method = 'GET') {
   if (response.ok && contentType.startsWith('application/json')) return response.json();
   if (contentType.startsWith('text/plain')) throw new Error(await response.text());
   if (response.ok || response.type === 'opaqueredirect')
-    throw new Error('The server sent a page instead of a result. You may have been signed out, or a replica runs another release. Reload the page.');
+    throw new Error('The server sent a page instead of a result. You may have been signed out. Reload the page.');
   const isDenied = response.status === 401 || response.status === 403;
   throw new Error(isDenied ? 'You are not authorized for this part of the dashboard. Sign in again, or ask for access.' : `The server responded with status ${response.status}.`);
-}
-
-/** An older replica ignores the filters that it does not know, and its unfiltered rows must not pass for a result. */
-function refuseOlderReplica() {
-  throw new Error('A replica with an older Mosaik version has answered, and it does not support this filter. Retry after the rolling update.');
 }
 
 /** Loads the current view's data. A response is discarded if a newer request has started in the meantime. */

@@ -34,10 +34,10 @@ function requireCluster(renderContent) {
 }
 
 function getHealth() {
-  if (feed.isLost) return { tone: 'warn', label: 'Disconnected', sentence: 'The dashboard has lost the connection to its server.' };
+  if (feed.isLost) return { tone: 'warn', label: 'Disconnected', summary: 'The dashboard has lost the connection to its server.' };
   const level = cluster?.problems[0]?.level ?? 0;
-  if (!level && !(cluster?.nodes.length && feed.isSettled)) return { tone: 'muted', label: 'Connecting', sentence: 'Looking for nodes.' };
-  return { tone: LEVEL_CLASSES[level], label: ['Healthy', 'Degraded', 'Unhealthy'][level], sentence: cluster.sentence };
+  if (!level && !(cluster?.nodes.length && feed.isSettled)) return { tone: 'muted', label: 'Connecting', summary: 'Looking for nodes.' };
+  return { tone: LEVEL_CLASSES[level], label: ['Healthy', 'Degraded', 'Unhealthy'][level], summary: cluster.summary };
 }
 
 function renderSidebar() {
@@ -69,7 +69,7 @@ function renderHeading(view, health) {
   return h('header.heading',
     h('h1', trail.map(([title, href], index) => index < trail.length - 1 ? [h('a', { href }, title), h('span.separator', ' / ')] : h('span', title))),
     view.hasFilter && h('input', { type: 'search', value: route.find ?? '', placeholder: 'Filter', 'aria-label': 'Filter', 'aria-keyshortcuts': '/', oninput: filter }),
-    sources.status.length > 0 && h('a.badge', { id: 'health', href: '#overview', class: health.tone, title: health.sentence }, h('span.dot'), health.label));
+    sources.status.length > 0 && h('a.badge', { id: 'health', href: '#overview', class: health.tone, title: health.summary }, h('span.dot'), health.label));
 }
 
 function render() {
@@ -84,7 +84,7 @@ function render() {
     h('main', { tabindex: -1, 'aria-busy': loaded.isBusy },
       renderHeading(view, health),
       feed.isLost && renderAlert(cluster ? `The status shown is from ${formatClock(cluster.at)}.` : 'The status of the cluster is unavailable.',
-        ' The dashboard keeps reconnecting. If that fails, check its server or sign in again.'),
+        ' The dashboard keeps reconnecting. If that fails, check its server and reload the page.'),
       loaded.error && renderAlert(loaded.error, loaded.value && !loaded.isOutdated && ' The data below may be stale.'),
       view.render(loaded.value) || !loaded.error && !feed.isLost && renderEmpty('Loading…')),
     h('div', { id: 'outcome', role: 'status' }, outcome && h('p', { class: outcome.isError && 'bad' }, outcome.text, h('button.button', { onclick: dismiss }, 'Dismiss'))),

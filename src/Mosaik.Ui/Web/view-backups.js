@@ -20,7 +20,7 @@ function renderBackups(page) {
   ];
   const problems = cluster?.problems.filter(problem => /^(backup|restore)-/.test(problem.code)) ?? [];
   return [
-    problems.filter(problem => problem.level).map(problem => renderAlert(h('b', problem.what), ' ', problem.why, ' ', problem.cure)),
+    problems.filter(problem => problem.level).map(problem => renderAlert(h('b', problem.summary), ' ', problem.cause, ' ', problem.fix)),
     h('section.card', renderFacts([['Destination', h('code', page.destination)], ['Retention', formatDuration(page.retention)], ['Encryption', page.isEncrypted ? 'On' : 'Off']])),
     renderCard('Uploads', 'Each group is uploaded by its leader', renderTable({ id: 'backup-list', rows: page.groups, columns, empty: 'This replica has no groups.' })),
     renderCard('Restore points', [backupListing?.now && `Listed at ${formatClock(backupListing.now)}`, h('button.button', { onclick: listRestorePoints }, 'List restore points')], renderRestorePoints()),

@@ -19,31 +19,29 @@ async function loadCollections() {
 async function loadItems() {
   const { collection, index, key, search, from } = route;
   const url = sources.data.length > 1 && (await loadCollections()).get(collection) || sources.data[0];
-  const page = await request(url, { view: 'items', collection, index, key, search, from });
-  if (key && !isKnown(page.selected) || index && !page.index) refuseOlderReplica();
-  return page;
+  return request(url, { view: 'items', collection, index, key, search, from });
 }
 
 async function loadHotKeys() {
-  const collection = route.table, url = (await loadCollections()).get(collection), page = url && await request(url, { view: 'activity', collection });
-  return page && !page.keys ? refuseOlderReplica() : page ?? {};
+  const collection = route.table, url = (await loadCollections()).get(collection);
+  return url ? request(url, { view: 'activity', collection }) : {};
 }
 
-function describeMember({ role, node, behind }) {
-  return [role !== '?' ? role : node.since ? 'no response' : 'no status report', behind && `, ${formatCount(behind)} behind`];
+function describeMember({ role, node, lag }) {
+  return [role !== '?' ? role : node.unresponsiveSince ? 'no response' : 'no status report', lag > 0 && `, ${formatCount(lag)} behind`];
 }
 
 /** Every member holds all of a group's data, so the member with the smallest quota limits the group. */
 function renderQuotaShare(group) {
-  const limit = Math.min(...group.members.map(member => member.node.memoryLimit ?? Infinity));
-  return renderMeter(group.bytes && limit < Infinity ? 100 * group.bytes / limit : null, `Share of the memory quota of ${formatBytes(limit)}`);
+  const limit = Math.min(...group.members.map(member => member.node.quotas.memory?.limitBytes ?? Infinity));
+  return renderMeter(group.stateBytes && limit < Infinity ? 100 * group.stateBytes / limit : null, `Share of the memory quota of ${formatBytes(limit)}`);
 }
 
-function renderVoters({ voters, of, needed }) {
-  return needed ? [renderBadge(`${voters} of ${of}`, voters < needed ? 'bad' : voters < of ? 'warn' : 'good'), h('small', `quorum ${needed}`)] : UNKNOWN;
+function renderVoters({ votersPresent: present, voters, quorum }) {
+  return quorum ? [renderBadge(`${present} of ${voters}`, present < quorum ? 'bad' : present < voters ? 'warn' : 'good'), h('small', `quorum ${quorum}`)] : UNKNOWN;
 }
 
-function renderWrites({ key, writes, commits }) {
+function renderWrites({ key, commandsPerSecond: writes, commits }) {
   return isKnown(commits ?? writes) ? [renderSparkline((isKnown(commits) ? 'commits' : 'g') + key), formatRounded(commits ?? writes)] : UNKNOWN;
 }
 
@@ -65,13 +63,13 @@ function renderGroups(browsable) {
   };
   const columns = [
     { title: 'Name', cell: group => renderName(group, group.type), sort: group => group.name },
-    { title: 'Leader', cell: group => group.leader ? renderNodeLink(group.leader) : group.trouble ? renderBadge('None', 'bad') : UNKNOWN, sort: group => group.leader?.name },
-    { title: 'Voters', cell: renderVoters, sort: group => group.voters },
+    { title: 'Leader', cell: group => group.leader ? renderNodeLink(group.leader) : group.level ? renderBadge('None', 'bad') : UNKNOWN, sort: group => group.leader?.name },
+    { title: 'Voters', cell: renderVoters, sort: group => group.votersPresent },
     { title: 'Slowest member', cell: group => group.table ? UNKNOWN : renderSlowest(group.members, NOTABLE_MEMBER_LAG) },
     createNumberColumn('Items', 'items'),
-    createNumberColumn('Size', 'bytes', formatBytes),
-    { title: 'Memory quota', cell: renderQuotaShare, sort: group => group.bytes },
-    { ...createNumberColumn('Writes/s', 'writes'), cell: renderWrites },
+    createNumberColumn('Size', 'stateBytes', formatBytes),
+    { title: 'Memory quota', cell: renderQuotaShare, sort: group => group.stateBytes },
+    { ...createNumberColumn('Writes/s', 'commandsPerSecond'), cell: renderWrites },
     { ...createNumberColumn('Conflicts/s', 'conflicts'), cell: renderConflicts },
     createNumberColumn('Latency', 'writeMs', formatLatency),
     { title: 'Content', class: 'actions', cell: renderLink },
@@ -79,10 +77,10 @@ function renderGroups(browsable) {
   const details = group => renderFacts(group.table ? [
     ['Declared by', group.declaredBy.map(node => node.name).join(', ') || 'no reporting member'], ['Id', h('code', group.id)],
   ] : [
-    ...group.members.map(member => [renderNodeLink(member.node), describeMember(member)]), ['Log size', formatBytes(group.log)], ['Id', h('code', group.key)],
+    ...group.members.map(member => [renderNodeLink(member.node), describeMember(member)]), ['Log size', formatBytes(group.logBytes)], ['Id', h('code', group.key)],
   ]);
   return [
-    renderCard('Groups and collections', cluster && `${formatBytes(sum(rows, group => group.bytes))} in memory`,
+    renderCard('Groups and collections', cluster && `${formatBytes(sum(rows, group => group.stateBytes))} in memory`,
       renderTable({ id: 'group-list', rows, columns, details, empty: cluster ? 'No node has opened a group or a collection.' : 'No status has been received.' })),
     !sources.data.length && renderUnmapped('keys and values', 'app.MapMosaikData(…).RequireAuthorization(…)'),
   ];
@@ -129,7 +127,7 @@ function renderItems(page) {
   return [
     page.isOffline && renderAlert('This replica is offline, so the items may be stale.'),
     h('section.card', renderFacts([
-      ['Type', group?.type], ['Items', formatCount(page.count)], ['Size', group && formatBytes(group.bytes)], ['Memory quota', group && renderQuotaShare(group)], ['Revision', page.revision],
+      ['Type', group?.type], ['Items', formatCount(page.count)], ['Size', group && formatBytes(group.stateBytes)], ['Memory quota', group && renderQuotaShare(group)], ['Revision', page.revision],
       ['Activity', page.isOrdered ? h('a', { href: createAddress('data', { table: route.collection }) }, 'Contended keys') : null],
       ['Find by', page.indexes?.length ? renderIndexChoice(page) : null],
     ])),

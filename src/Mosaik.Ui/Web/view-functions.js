@@ -8,8 +8,8 @@ function getFunctionsView() {
 const createCallColumns = () => [
   createNumberColumn('Running', 'running'),
   createNumberColumn('Waiting', 'waiting'),
-  createNumberColumn('Calls/s', 'calls', formatRounded),
-  { ...createNumberColumn('Failed', 'failed'), cell: ({ failed = 0, recent }) => recent ? h('span', { class: failed && 'bad' }, `${formatCount(failed)} of ${formatCount(recent)}`) : UNKNOWN },
+  createNumberColumn('Calls/s', 'callsPerSecond', formatRounded),
+  { ...createNumberColumn('Failed', 'failed'), cell: ({ failed, recentCalls }) => recentCalls ? h('span', { class: failed && 'bad' }, `${formatCount(failed)} of ${formatCount(recentCalls)}`) : UNKNOWN },
   createNumberColumn('Median', 'p50', formatLatency),
   createNumberColumn('p99', 'p99', formatLatency),
 ];

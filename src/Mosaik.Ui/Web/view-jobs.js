@@ -42,7 +42,6 @@ function getJobsView() {
 async function loadJobs() {
   const { queue, group, state, after, type, search, attempt } = route;
   const page = await request(sources.jobs[0], { view: 'jobs', queue, group, state, after, type, search, attempt });
-  if ((type || search || attempt) && !page.canFilter) refuseOlderReplica();
   page.totals = Object.fromEntries(['waiting', 'delayed', 'running', 'dead', 'enqueued', 'completed', 'failed'].map(counter =>
     [counter, sum(page.groups.filter(candidate => !group || candidate.name === group), candidate => candidate[counter])]));
   sampleQueue(JSON.stringify([queue, group]), page.totals);
@@ -118,7 +117,7 @@ function renderQueueSummary(page) {
     ['Consumer group', names.length > 1 ? h('div.buttons', [undefined, ...names].map(renderChoice)) : names[0] ?? 'none yet'],
     ['Processing', h('div.buttons', renderWorkers({ isPaused: paused, workers: sum(selected, candidate => candidate.workers) }), paused
       ? renderAction(paused.name && selected.length > 1 ? `Resume ${paused.name}` : 'Resume', { action: 'resume', queue, group: paused.name })
-      : renderAction('Pause', { action: 'pause', queue, group }, `Pause ${describeScope()}?`, 'Running jobs continue. No further job starts until you resume.' + describeActivation(page)))],
+      : renderAction('Pause', { action: 'pause', queue, group }, `Pause ${describeScope()}?`, 'Running jobs continue. No further job starts until you resume.'))],
     ['Longest wait', formatDuration(findLargest(selected, candidate => candidate.oldest)?.oldest)],
     ['Concurrency limit', page.concurrencyLimit],
     [`Size: ${formatBytes(page.bytes)} of ${formatBytes(page.maxBytes)}`, renderMeter(100 * page.bytes / page.maxBytes, 'Share of the size limit')],
@@ -163,11 +162,11 @@ function renderJobList(page) {
   const selection = page.rows.filter(job => selectedJobs.has(getJobKey(job)));
   for (const key of selectedJobs) selection.some(job => getJobKey(job) === key) || selectedJobs.delete(key);
   const renderSelectionAction = (action, consequence) => renderAction(`${state[action]} ${selection.length} selected`,
-    selection.map(job => createJobRequest(action, job)), `${state[action]} ${formatPlural(selection.length, 'selected job')}?`, consequence + describeActivation(page, page.state));
+    selection.map(job => createJobRequest(action, job)), `${state[action]} ${formatPlural(selection.length, 'selected job')}?`, consequence);
   const renderBulkAction = (action, consequence) => !hasJobFilter() && renderAction(`${state[action]} all`,
     createJobRequest(action, { group: route.group, state: page.state, number: 0 }),
     `${state[action]} all ${state.label.toLowerCase()}${page.state === 'DeadLetter' ? '' : ' jobs'} in ${describeScope()}?`,
-    `This affects ${formatPlural(total, 'job')}, and any job that reaches this state before you confirm. ${consequence}${describeActivation(page, page.state)}`);
+    `This affects ${formatPlural(total, 'job')}, and any job that reaches this state before you confirm. ${consequence}`);
   if (page.next && !loaded.isOutdated) previousTokens.set(page.next, route.after);
   if (previousTokens.size > MAX_REMEMBERED_PAGES) previousTokens.delete(previousTokens.keys().next().value);
   const actions = Object.entries({ requeue: 'The jobs run as soon as workers are free.', remove: 'You cannot undo this.' })
@@ -187,16 +186,8 @@ function renderJobList(page) {
   ];
 }
 
-/**
- * During a rolling update, the request can reach an earlier release, which ignores the state and applies "requeue" and "remove" to dead
- * letters. Actions on other states therefore have other names, which that release refuses.
- */
 function createJobRequest(action, { group, state, number }) {
   return { action: state === 'DeadLetter' ? action : { requeue: 'run', remove: 'cancel' }[action], queue: route.queue, group, state, job: number };
-}
-
-function describeActivation({ level }, state) {
-  return level > 1 || state === 'DeadLetter' ? '' : ' This action activates feature level 2 of the queue, so you cannot roll back to a Mosaik version without job control.';
 }
 
 /** Every action asks first, because a live update can move another row under the pointer just before a click. */
@@ -207,7 +198,7 @@ function renderJobActions(job, page) {
     remove: job.state === 'Running' ? 'The handler is asked to stop, but may still complete the job.' : 'The job will not run, and its payload is deleted. You cannot undo this.',
   };
   return Object.entries(consequences).map(([action, consequence]) => state[action] && renderAction(state[action] + (state[action] === 'Cancel' ? ' job' : ''),
-    createJobRequest(action, job), `${state[action]} job ${job.id ? `'${job.id}'` : '#' + job.number}?`, consequence + describeActivation(page, job.state)));
+    createJobRequest(action, job), `${state[action]} job ${job.id ? `'${job.id}'` : '#' + job.number}?`, consequence));
 }
 
 function renderJob(page) {

@@ -4,24 +4,24 @@ const MAX_MATRIX_NODES = 14, MAX_MATRIX_GROUPS = 9, MAX_MATRIX_SILENT_NODES = 4;
 let selectedConnection = null;
 
 const renderNodeLink = node => h('a', { href: createAddress('nodes', { find: node.name }) }, node.name);
-const renderName = (row, note) => h('span.name', h('b', { class: row.trouble && LEVEL_CLASSES[row.trouble] }, row.name), note && h('small', note));
+const renderName = (row, note) => h('span.name', h('b', { class: row.level && LEVEL_CLASSES[row.level] }, row.name), note && h('small', note));
 
 function renderNodes() {
-  const nodes = filterRows(cluster.nodes, node => [node.id, node.zone, node.host, ...node.tags]);
+  const nodes = filterRows(cluster.nodes, node => [node.id, node.zone, node.host, ...node.tagLabels]);
   const createQuotaColumn = (title, resource) => ({
     title,
-    cell: node => isKnown(node[resource + 'Quota']) ? [renderMeter(node[resource + 'Quota'], title), h('small', node[resource + 'Usage'])] : UNKNOWN,
-    sort: node => node[resource + 'Quota'],
+    cell: node => node.quotas[resource] ? [renderMeter(node.quotas[resource].percent, title), h('small', node.quotas[resource].text)] : UNKNOWN,
+    sort: node => node.quotas[resource]?.percent,
   });
   const columns = [
-    { title: 'Node', cell: node => renderName(node, node.tags.join(' ')), sort: node => node.name },
-    { title: 'State', cell: renderNodeState, sort: node => node.started },
+    { title: 'Node', cell: node => renderName(node, node.tagLabels.join(' ')), sort: node => node.name },
+    { title: 'State', cell: renderNodeState, sort: node => node.uptimeSeconds },
     { title: 'Zone', cell: node => node.zone ?? UNKNOWN, sort: node => node.zone },
     { title: 'Peers reached', cell: renderReachedPeers },
     createQuotaColumn('Memory quota', 'memory'),
     createQuotaColumn('Disk quota', 'disk'),
-    { ...createNumberColumn('CPU', 'cpu'), cell: node => node.state === 'up' && isKnown(node.cpu) ? [renderSparkline(node.series, 100), `${node.cpu}%`] : UNKNOWN },
-    { ...createNumberColumn('Memory', 'memory'), cell: node => node.state === 'up' ? formatBytes(node.memory) : UNKNOWN },
+    { ...createNumberColumn('CPU', 'cpuPercent'), cell: node => node.reachability === 'up' && isKnown(node.cpuPercent) ? [renderSparkline(node.series, 100), `${Math.round(node.cpuPercent)}%`] : UNKNOWN },
+    { ...createNumberColumn('Memory', 'memoryBytes'), cell: node => node.reachability === 'up' ? formatBytes(node.memoryBytes) : UNKNOWN },
     { title: 'Version', cell: node => node.version ?? UNKNOWN, sort: node => node.version },
   ];
   const upNodes = cluster.nodes.filter(isNodeUp);
@@ -42,24 +42,25 @@ function renderVoterPlacement() {
     createNumberColumn('Votes', 'votes'),
     { title: 'If it fails', cell: row => row.stops ? h('b.warn', `No quorum in ${formatPlural(row.stops, 'group')}`) : h('span.good', 'Writes continue') },
   ];
-  const details = row => renderFacts(row.groups.map(group => [group.name, h('span', { class: group.stops && 'warn' }, `${group.votes} of ${group.of} voters`)]));
+  const details = row => renderFacts(row.groups.map(group => [group.name, h('span', { class: group.stops && 'warn' }, `${group.votes} of ${group.voters} voters`)]));
   return rows.length > 0 && renderCard('Voters by zone and host', null, renderTable({ id: 'voter-list', rows, columns, details }));
 }
 
 function renderNodeState(node) {
-  if (node.since) return [renderBadge(node.state === 'silent' ? 'No response' : 'Unreachable', node.trouble > 1 ? 'bad' : 'warn'), h('small', formatStart(node))];
-  return isNodeUp(node) ? [renderBadge('Up', 'good'), h('small', node.started ? `for ${formatDuration(cluster.at - node.started)}` : 'no status report')] : UNKNOWN;
+  const { unresponsiveSince: since, latestStart, uptimeSeconds } = node;
+  if (since) return [renderBadge(isUnresponsive(node) ? 'No response' : 'Unreachable', node.level > 1 ? 'bad' : 'warn'), h('small', formatStart({ since, latestStart }))];
+  return isNodeUp(node) ? [renderBadge('Up', 'good'), h('small', isKnown(uptimeSeconds) ? `for ${formatDuration(uptimeSeconds * 1000)}` : 'no status report')] : UNKNOWN;
 }
 
 function renderReachedPeers(node) {
-  const paths = node.paths.filter(path => path.to.state !== 'silent'), reached = paths.filter(path => !path.failure).length;
-  return paths.length && node.state !== 'silent' ? h('span', { class: reached < paths.length && 'warn' }, `${reached} of ${paths.length}`) : UNKNOWN;
+  const paths = node.paths.filter(path => !isUnresponsive(path.to)), reached = paths.filter(path => !path.failure).length;
+  return paths.length && !isUnresponsive(node) ? h('span', { class: reached < paths.length && 'warn' }, `${reached} of ${paths.length}`) : UNKNOWN;
 }
 
 function renderNodeDetails(node) {
   return renderFacts([
-    ['Reason', node.why], ['Id', h('code', node.id)], ['Address', node.address], ['Host', node.host],
-    ['Connection', node.path && `${node.path === 'relayed' ? 'through' : 'direct to'} ${node.via}, ${formatLatency(node.rtt)}`],
+    ['Reason', node.reason], ['Id', h('code', node.id)], ['Address', node.address], ['Host', node.host],
+    ['Connection', node.path && `${node.path === 'relayed' ? 'through' : 'direct to'} ${node.pathAddress}, ${formatLatency(node.rttMs)}`],
     ...cluster.groups.flatMap(group => group.members.filter(member => member.node === node).map(member => [group.name, describeMember(member)])),
     ...cluster.streams.filter(stream => stream.producers.includes(node)).map(stream => [stream.name, 'producer']),
     ...cluster.streams.flatMap(stream => stream.consumers.filter(consumer => consumer.node === node).map(consumer => [stream.name, describeConsumer(consumer)])),
@@ -68,12 +69,12 @@ function renderNodeDetails(node) {
 
 /** Returns the rows of the connectivity matrix. In a large cluster, responding nodes share a row by their first tag or by their name. */
 function groupNodes(nodes) {
-  const getTag = node => node.tags[0] ?? 'no tag', toRow = node => ({ name: node.name, nodes: [node] });
+  const getTag = node => node.tagLabels[0] ?? 'no tag', toRow = node => ({ name: node.name, nodes: [node] });
 
   // Nodes with the same tag are adjacent, so that a partition between sites appears as a block.
   const sorted = [...nodes].sort((a, b) => compareNames(getTag(a), getTag(b)) || compareNames(a.name, b.name));
   if (nodes.length <= MAX_MATRIX_NODES) return sorted.map(toRow);
-  const silent = sorted.filter(node => node.state === 'silent').slice(0, MAX_MATRIX_SILENT_NODES);
+  const silent = sorted.filter(isUnresponsive).slice(0, MAX_MATRIX_SILENT_NODES);
   const tagCount = new Set(nodes.map(getTag)).size, groups = new Map();
   for (const node of sorted.filter(candidate => !silent.includes(candidate))) {
     const preferred = tagCount > 1 && tagCount <= MAX_MATRIX_GROUPS ? getTag(node) : node.name.replace(/[-_. ]*\d+$/, '');
@@ -88,7 +89,7 @@ function describeConnections(from, to) {
   if (!paths.length) return { symbol: from === to ? '' : '·', text: 'no connection reported' };
   if (failed.length === paths.length) return { symbol: '✕', tone: 'bad', text: failed[0].failure };
   if (failed.length) return { symbol: `${failed.length} ✕`, tone: 'warn', text: `${failed.length} of ${paths.length} connections are failing, ${failed[0].failure}` };
-  const median = paths.sort((a, b) => a.rtt - b.rtt)[paths.length >> 1], latency = formatLatency(median.rtt);
+  const median = paths.sort((a, b) => a.rttMs - b.rttMs)[paths.length >> 1], latency = formatLatency(median.rttMs);
   return { symbol: parseFloat(latency), tone: median.isRelayed ? 'accent relayed' : 'good', text: `${median.isRelayed ? 'through a relay' : 'direct'}, ${latency}` };
 }
 

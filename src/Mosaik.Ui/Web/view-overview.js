@@ -6,7 +6,7 @@ function renderOverview() {
   const health = getHealth(), linkNames = createNameLinker();
   return [
     h('section.card.verdict', { class: health.tone },
-      h('div', { role: 'status' }, h('h2', { id: 'verdict' }, health.sentence)),
+      h('div', { role: 'status' }, h('h2', { id: 'verdict' }, health.summary)),
       !feed.isLost && !cluster.problems[0]?.level && h('p.muted', { id: 'summary' }, summarizeCluster()),
       h('div', { id: 'problems' }, !feed.isLost && cluster.problems.map(problem => renderProblem(problem, linkNames)))),
     cluster.nodes.length > 0 && [renderTiles(), h('div.columns', renderCapacity(), renderEvents(linkNames))],
@@ -16,9 +16,9 @@ function renderOverview() {
 function summarizeCluster() {
   if (!cluster.nodes.length) {
     return ['Nodes appear here as soon as they are found. If none appears, check the address given with --peer, the network key, and that UDP is allowed.',
-      cluster.here && ` Other nodes can find the network with --peer ${cluster.here}`];
+      cluster.joinAddress && ` Other nodes can find the network with --peer ${cluster.joinAddress}`];
   }
-  const up = cluster.nodes.filter(isNodeUp).length, withoutStatus = cluster.nodes.filter(node => node.state === 'mute').length;
+  const up = cluster.nodes.filter(isNodeUp).length, withoutStatus = cluster.nodes.filter(node => node.reachability === 'upWithoutStatus').length;
   return [up === 1 ? '1 node is up' : `${up} nodes are up`, withoutStatus > 0 && `, ${withoutStatus} of them without status reports`, '.',
     cluster.quietSince && ` No problem has occurred since ${formatClock(cluster.quietSince)}.`];
 }
@@ -39,8 +39,8 @@ function createNameLinker() {
 
 function renderProblem(problem, linkNames) {
   return h('article',
-    problem.what !== cluster.sentence && h('h3', renderBadge(['Notice', 'Degraded', 'Unhealthy'][problem.level], problem.level && LEVEL_CLASSES[problem.level]), ' ', linkNames(problem.what)),
-    renderFacts([[['Cause', problem.since && ` · ${formatStart(problem)}`], linkNames(problem.why)], ['Impact', linkNames(problem.means)], ['Fix', linkNames(problem.cure)]]));
+    problem.summary !== cluster.summary && h('h3', renderBadge(['Notice', 'Degraded', 'Unhealthy'][problem.level], problem.level && LEVEL_CLASSES[problem.level]), ' ', linkNames(problem.summary)),
+    renderFacts([[['Cause', problem.since && ` · ${formatStart(problem)}`], linkNames(problem.cause)], ['Impact', linkNames(problem.impact)], ['Fix', linkNames(problem.fix)]]));
 }
 
 function renderTiles() {
@@ -58,14 +58,14 @@ function renderTiles() {
 
 function renderCapacity() {
   const renderQuota = (label, resource) => {
-    const node = findLargest(cluster.nodes, candidate => candidate[resource + 'Quota']);
-    return h('li', h('b', label), h('span.muted', node ? [node[resource + 'Usage'], ' on ', renderNodeLink(node)] : 'none reported'), renderMeter(node?.[resource + 'Quota'], label));
+    const node = findLargest(cluster.nodes, candidate => candidate.quotas[resource]?.percent);
+    return h('li', h('b', label), h('span.muted', node ? [node.quotas[resource].text, ' on ', renderNodeLink(node)] : 'none reported'), renderMeter(node?.quotas[resource].percent, label));
   };
-  const largest = cluster.groups.filter(group => group.bytes).sort((a, b) => b.bytes - a.bytes).slice(0, LARGEST_GROUP_COUNT);
+  const largest = cluster.groups.filter(group => group.stateBytes).sort((a, b) => b.stateBytes - a.stateBytes).slice(0, LARGEST_GROUP_COUNT);
   return renderCard('Capacity', 'The fullest node and the largest data', h('ul.capacity',
     renderQuota('Memory quota', 'memory'),
     renderQuota('Disk quota', 'disk'),
-    largest.map(group => h('li', h('a', { href: createAddress('data', { find: group.name }) }, group.name), h('span.muted', `${formatBytes(group.bytes)} in memory`), renderQuotaShare(group)))));
+    largest.map(group => h('li', h('a', { href: createAddress('data', { find: group.name }) }, group.name), h('span.muted', `${formatBytes(group.stateBytes)} in memory`), renderQuotaShare(group)))));
 }
 
 function renderEvents(linkNames) {
@@ -73,6 +73,6 @@ function renderEvents(linkNames) {
   return renderCard('Events', null,
     !events.length && renderEmpty('No events yet.'),
     h('ol.events', events.map(event => h('li', { key: event.key }, h('time.muted', { title: formatUtc(event.at) }, formatClock(event.at)),
-      h('div', event.level && h('span.dot', { class: LEVEL_CLASSES[event.level] }), linkNames(event.text), h('div.muted', linkNames(event.why)))))),
+      h('div', event.level > 0 && h('span.dot', { class: LEVEL_CLASSES[event.level] }), linkNames(event.text), h('div.muted', linkNames(event.cause)))))),
     cluster.events.length > SHORT_EVENT_COUNT && h('footer', renderToggle('events', `All ${cluster.events.length} events`)));
 }

@@ -32,9 +32,9 @@ function renderSchedules(page) {
   ];
 }
 
-function renderScheduleActions({ queue, name, isPaused, isDeclared, level }) {
+function renderScheduleActions({ queue, name, isPaused, isDeclared }) {
   const renderButton = (label, consequence) =>
-    renderAction(label, { action: `${label.toLowerCase()}-schedule`, queue, schedule: name }, consequence && `${label} the schedule '${name}'?`, consequence + describeActivation({ level }));
+    renderAction(label, { action: `${label.toLowerCase()}-schedule`, queue, schedule: name }, consequence && `${label} the schedule '${name}'?`, consequence);
   return [
     !isDeclared && renderButton('Remove', 'The schedule enqueues no further jobs. You cannot undo this.'),
     renderButton('Trigger', 'One additional job is enqueued now.'),

@@ -11,7 +11,7 @@ function renderStreams() {
     { title: 'Consumers', cell: stream => renderNodeLinks(getConsumerNodes(stream)), sort: stream => stream.consumers.length },
     { title: 'Slowest consumer', cell: stream => renderSlowest(stream.consumers, NOTABLE_CONSUMER_LAG) },
     { ...createNumberColumn('Messages/s', 'rate'), cell: stream => [renderSparkline('s' + stream.key), formatRounded(stream.rate)] },
-    createNumberColumn('Bytes/s', 'bytes', formatBytes),
+    createNumberColumn('Bytes/s', 'bytesPerSecond', formatBytes),
     createNumberColumn('Missed', 'missed', formatRounded),
   ];
   const details = stream => renderFacts([
@@ -28,9 +28,9 @@ function renderStreams() {
 function renderSharedSubscriptions(rows) {
   const columns = [
     { title: 'Subscription', cell: row => [row.name, h('small', row.stream)], sort: row => row.name },
-    { title: 'Members and their shares', cell: row => row.members },
+    { title: 'Members and their shares', cell: row => row.shares },
     createNumberColumn('Unfinished', 'unfinished', formatRounded),
-    createNumberColumn('Oldest', 'oldest', formatDuration),
+    createNumberColumn('Oldest', 'oldestMs', ms => formatDuration(ms || null)),
     createNumberColumn('Redelivered', 'redelivered', formatRounded),
     createNumberColumn('Abandoned', 'abandoned', formatRounded),
   ];
@@ -43,11 +43,11 @@ function renderNodeLinks(nodes) {
 }
 
 function renderSlowest(participants, notableLag) {
-  const slowest = findLargest(participants, participant => participant.behind);
-  return slowest?.behind >= notableLag ? [renderNodeLink(slowest.node), h('small', `${formatRounded(slowest.behind)} behind`)] : UNKNOWN;
+  const slowest = findLargest(participants, participant => participant.lag);
+  return slowest?.lag >= notableLag ? [renderNodeLink(slowest.node), h('small', `${formatRounded(slowest.lag)} behind`)] : UNKNOWN;
 }
 
-function describeConsumer({ taken, behind, missed }) {
-  return ['consumer', isKnown(taken) && `, reads ${formatRounded(taken)} messages per second`,
-    behind >= NOTABLE_CONSUMER_LAG && `, ${formatRounded(behind)} behind`, missed && `, has missed ${formatRounded(missed)}`];
+function describeConsumer({ readPerSecond, lag, missed }) {
+  return ['consumer', isKnown(readPerSecond) && `, reads ${formatRounded(readPerSecond)} messages per second`,
+    lag >= NOTABLE_CONSUMER_LAG && `, ${formatRounded(lag)} behind`, missed > 0 && `, has missed ${formatRounded(missed)}`];
 }

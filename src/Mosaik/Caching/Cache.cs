@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Caching.Driver;
@@ -87,11 +86,6 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
         value = bytes is null ? default : _valueCodec.Decode(bytes);
         return bytes is not null;
     }
-
-    /// <summary>The former name of <see cref="TryGetValue"/>.</summary>
-    /// <inheritdoc cref="TryGetValue"/>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool TryGet(TKey key, [MaybeNullWhen(false)] out TValue value) => TryGetValue(key, out value);
 
     /// <summary>
     /// Gets the value of a key. On a local miss, it asks the other nodes and returns the first value found.
@@ -227,9 +221,6 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
 
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
-
-    /// <inheritdoc cref="CacheDriver.IsOpenOn"/>
-    internal bool IsOpenOn(PeerId peer) => _driver.IsOpenOn(peer);
 
     /// <summary>Enumerates the entries that this node had when the cache was closed. The values may be stale.</summary>
     internal IEnumerable<KeyValuePair<TKey, TValue>> GetFinalEntries() => Decode(_driver.GetLiveEntries(evenIfClosed: true));

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Mosaik.Caching.Protocol;
 using Mosaik.Discovery;
 using Mosaik.Networking;
@@ -33,28 +32,16 @@ public sealed record CacheOptions
     /// </summary>
     public TimeSpan ResponseTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>The former name of <see cref="ResponseTimeout"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public TimeSpan AnswerTimeout { get => ResponseTimeout; init => ResponseTimeout = value; }
-
     /// <summary>
     /// How long <c>GetOrAddAsync</c> waits for a value factory on another node before it runs the local factory. The default is 30 s.
     /// </summary>
     public TimeSpan FactoryTimeout { get; init; } = TimeSpan.FromSeconds(30);
-
-    /// <summary>The former name of <see cref="FactoryTimeout"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public TimeSpan MakeTimeout { get => FactoryTimeout; init => FactoryTimeout = value; }
 
     /// <summary>
     /// The period over which this node invalidates possibly stale entries after it has missed writes that it cannot
     /// recover. Spreading the invalidation avoids recomputing all entries at the same time. The default is 5 s.
     /// </summary>
     public TimeSpan InvalidationSpread { get; init; } = TimeSpan.FromSeconds(5);
-
-    /// <summary>The former name of <see cref="InvalidationSpread"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public TimeSpan ForgetWithin { get => InvalidationSpread; init => InvalidationSpread = value; }
 
     /// <summary>
     /// The ticket validators that other nodes must satisfy to share the cache with this node. The default is none.

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Networking;
@@ -36,20 +35,12 @@ public sealed record CollectionOptions : ReplicationOptions
     /// </summary>
     public LeadershipPreference Preference { get; init; }
 
-    /// <summary>The former name of <see cref="ReplicationOptions.AllowBootstrap"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool MayFound { get => AllowBootstrap; init => AllowBootstrap = value; }
-
     /// <summary>
     /// How long a restarted member waits for its former peers, which may have newer data, before it may become leader without them. It
     /// waits for a majority of the members that were present at its last write. This applies to <see cref="Safety.Available"/> with a data
     /// directory. The default is 30 s, and the value may be infinite.
     /// </summary>
     public TimeSpan RejoinTimeout { get; init; } = TimeSpan.FromSeconds(30);
-
-    /// <summary>The former name of <see cref="RejoinTimeout"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public TimeSpan ReunionTimeout { get => RejoinTimeout; init => RejoinTimeout = value; }
 
     /// <summary>
     /// The serialization format of values. If null (the default), <see cref="NetworkOptions.Format"/> applies, except that a table uses JSON

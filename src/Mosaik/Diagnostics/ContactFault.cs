@@ -7,8 +7,14 @@ namespace Mosaik.Diagnostics;
 /// <param name="Target">The peer's address, or the peer's entry in the configuration, verbatim.</param>
 internal sealed record ContactFault(ContactFaultKind Kind, string Target)
 {
-    public const string LayoutFix =
-        "Run all Rust nodes on either 0.3 or 0.4. For 0.4, upgrade the older .NET nodes too. If DiscoveryOptions.EntryLayout is set, it must match.";
+    /// <summary>The oldest .NET release with which this release runs in one network (docs/protocol/discovery.md#unsupported-releases).</summary>
+    public const string OldestRelease = "0.3";
+
+    public const string ReleaseCause = $"runs a .NET release before {OldestRelease}, the oldest supported version";
+
+    public const string ReleaseFix = $"Roll the cluster to {OldestRelease} first, or stop all nodes and start this release on their volumes.";
+
+    public const string LayoutFix = "Run all Rust nodes on either 0.3 or 0.4. If DiscoveryOptions.EntryLayout is set, it must match.";
 
     public const string VersionFix = "Upgrade the .NET nodes to a release that supports that version, or run the other node on Rust mosaik 0.3 or 0.4.";
 
@@ -33,8 +39,8 @@ internal sealed record ContactFault(ContactFaultKind Kind, string Target)
     /// <summary>Whether a configured peer cannot be found.</summary>
     public bool IsSeedFault => Kind is ContactFaultKind.NameNotResolved or ContactFaultKind.NoAnswer;
 
-    /// <summary>Whether this node and a peer cannot read each other's peer entries.</summary>
-    public bool IsVersionFault => Kind is ContactFaultKind.OtherLayout or ContactFaultKind.UnreadableVersion;
+    /// <summary>Whether this node and a peer run versions that cannot work together.</summary>
+    public bool IsVersionFault => Kind is ContactFaultKind.OtherLayout or ContactFaultKind.UnreadableVersion or ContactFaultKind.UnsupportedRelease;
 
     private string DetailSuffix => Detail.Length > 0 ? $" ({Detail})" : "";
 
@@ -50,6 +56,7 @@ internal sealed record ContactFault(ContactFaultKind Kind, string Target)
         ContactFaultKind.DifferentNetwork => $"The node at {Target} uses a different network name. Use the same name on all nodes, or correct Mosaik:Peers.",
         ContactFaultKind.OtherLayout => $"The node {Target} is excluded, because it needs another layout of peer entries{DetailSuffix}. {LayoutFix}",
         ContactFaultKind.UnreadableVersion => $"The node {Target} sent a peer entry of version {Detail}, which this node cannot read and ignores. {VersionFix}",
+        ContactFaultKind.UnsupportedRelease => $"The node {Target} is refused, because it {ReleaseCause}. {ReleaseFix}",
         ContactFaultKind.IdentityCopied => $"A process at {Target} that started later uses this node's identity. Give that process an empty data directory, or its own Mosaik:Secret.",
         _ => $"A process at {Target} that started earlier uses this node's identity, so this node stays out of all groups. "
             + "If the data directory is a copy, restart this node with an empty one; otherwise give it its own Mosaik:Secret.",

@@ -38,4 +38,7 @@ internal enum ContactFaultKind : byte
 
     /// <summary>This node received a peer entry of a future release, and cannot read it.</summary>
     UnreadableVersion = 11,
+
+    /// <summary>This node refuses a .NET peer whose release precedes <see cref="ContactFault.OldestRelease"/>.</summary>
+    UnsupportedRelease = 12,
 }

@@ -29,6 +29,9 @@ internal sealed class ContactFaults(Func<TimeSpan> getUptime)
         }
     }
 
+    /// <summary>A peer that was recently refused for its release, or null. It may run any group, so this node must not start one beside it.</summary>
+    public ContactFault? UnsupportedPeer => Current.FirstOrDefault(static fault => fault.Kind == ContactFaultKind.UnsupportedRelease);
+
     public void Report(ContactFault fault)
     {
         lock (_lock)

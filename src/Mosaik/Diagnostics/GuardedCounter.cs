@@ -5,13 +5,11 @@ namespace Mosaik.Diagnostics;
 
 /// <summary>
 /// A counter that ignores exceptions from metric listeners. Listeners run synchronously, so an exception would otherwise stop the component
-/// that records the measurement. A renamed metric is also published under its former name (the alias).
+/// that records the measurement.
 /// </summary>
 internal readonly struct GuardedCounter(Instrument<long> instrument)
 {
-    private readonly Instrument<long>? _alias = instrument.CreateAlias();
-
-    public bool Enabled => instrument.Enabled || _alias is { Enabled: true };
+    public bool Enabled => instrument.Enabled;
 
     public static implicit operator GuardedCounter(Counter<long> counter) => new(counter);
 
@@ -35,9 +33,5 @@ internal readonly struct GuardedCounter(Instrument<long> instrument)
     }
 
     /// <summary>Adds to the counter. If a listener throws, later listeners miss the measurement.</summary>
-    public void Add(long delta, in TagList tags)
-    {
-        instrument.Measure(delta, tags);
-        _alias?.Measure(delta, tags);
-    }
+    public void Add(long delta, in TagList tags) => instrument.Measure(delta, tags);
 }

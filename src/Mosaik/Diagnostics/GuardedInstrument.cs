@@ -16,15 +16,6 @@ internal static class GuardedInstrument
             Publish(instrument, value, tags);
     }
 
-    /// <summary>Creates an instrument with the metric's former name. Returns null if the metric was never renamed.</summary>
-    public static Instrument<long>? CreateAlias(this Instrument<long> instrument) => FormerNames.Find(instrument.Name) switch
-    {
-        null => null,
-        var name when instrument is Counter<long> => instrument.Meter.CreateCounter<long>(name, instrument.Unit, instrument.Description),
-        var name when instrument is Gauge<long> => instrument.Meter.CreateGauge<long>(name, instrument.Unit, instrument.Description),
-        var name => instrument.Meter.CreateUpDownCounter<long>(name, instrument.Unit, instrument.Description),
-    };
-
     private static void Publish<T>(Instrument<T> instrument, T value, in TagList tags)
         where T : struct
     {

@@ -83,8 +83,7 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     internal PeerEntryLayout Layout => _layout;
 
     /// <summary>
-    /// Whether the protocol field lacks the .NET suffix (docs/protocol/ calls such a node a "plain peer"). The node runs either Rust mosaik
-    /// or an older .NET release, and is treated as a Rust node in both cases.
+    /// Whether the protocol field lacks the .NET suffix (docs/protocol/ calls such a node a "plain peer").
     /// </summary>
     internal bool IsRustPeer => _layout.IsRustPeer(_bytes.Span);
 

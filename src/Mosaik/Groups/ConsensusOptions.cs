@@ -37,7 +37,7 @@ public sealed record ConsensusOptions
     /// How long a follower waits without hearing from the leader before it starts an election. The default is
     /// <see cref="GroupsOptions.ElectionTimeout"/> if that option is set.
     /// If neither option is set, the timeout is two heartbeat intervals, clamped to between 1 and 2 s. This default is 2 s instead if some
-    /// members lack Raft pre-vote, as Rust nodes and older releases do.
+    /// members lack Raft pre-vote, as Rust nodes do.
     /// </summary>
     public TimeSpan ElectionTimeout
     {

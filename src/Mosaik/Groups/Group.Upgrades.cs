@@ -33,16 +33,6 @@ public partial class Group<TCommand, TQuery, TResult>
             await RequestLevelAsync(level, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Throws if a connected member cannot activate a feature level. The check serves callers that cannot await the activation.</summary>
-    internal void ThrowIfUpgradeIsPending(int level)
-    {
-        if (Status.Core.ActiveLevel < level && Bonds.FirstOrDefault(bond => (bond.Connection.Extension?.Profile.MaxLevel ?? 1) < level) is { } older)
-        {
-            throw new GroupOfflineException<TCommand>(
-                Id, [], OfflineOutcome.NotSubmitted, OfflineReason.UpgradePending, assigned: null, $"{older.PeerId:N} does not support feature level {level}");
-        }
-    }
-
     /// <summary>Merges the layouts of all connected members. Returns null if none has announced a layout, or if the layouts conflict.</summary>
     internal async ValueTask<Layout?> GetPeerLayoutAsync()
     {

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Mosaik.Groups.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -39,20 +38,12 @@ public sealed record GroupOptions : ReplicationOptions
     /// </summary>
     public TimeSpan VoterReplacementDelay { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>The former name of <see cref="ReplicationOptions.AllowBootstrap"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public bool MayFound { get => AllowBootstrap; init => AllowBootstrap = value; }
-
     /// <summary>
     /// How long a restarted member waits for the group's previous members, which may have newer data. Until this timeout expires, the
     /// member becomes leader only if it reaches a majority of the members that were present at its last write. This applies to
     /// <see cref="Safety.Available"/> with a data directory. The default is 30 s, and the value may be infinite.
     /// </summary>
     public TimeSpan RejoinTimeout { get; init; } = TimeSpan.FromSeconds(30);
-
-    /// <summary>The former name of <see cref="RejoinTimeout"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public TimeSpan ReunionTimeout { get => RejoinTimeout; init => RejoinTimeout = value; }
 
     /// <summary>
     /// A custom store for the log while the group is running, or null (the default) to keep the log in memory. A custom store does not

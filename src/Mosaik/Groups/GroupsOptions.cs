@@ -28,9 +28,6 @@ public sealed record GroupsOptions
     /// </summary>
     internal bool SharesConnections { get; init; } = true;
 
-    /// <summary>Whether members tell each other if they have <c>RestoreFrom</c>. The simulation disables it to emulate an earlier release.</summary>
-    internal bool SharesRestoreSource { get; init; } = true;
-
     /// <summary>
     /// The largest group that keeps a full mesh and announces each bond, because both are cheap at that size. Simulations lower the value.
     /// </summary>

@@ -461,7 +461,13 @@ public sealed partial class NetworkGroups
         var log = options.LogStore ?? new InMemoryLogStore();
         var storage = IsPersisted(options) ? Context.Storage : null;
         var isDurable = storage is not null && context.RequiresQuorum;
-        var settings = CreateRaftSettings(context, sync as LogReplaySync) with { IsDurable = isDurable, MaxLevel = adapter.MaxFeatureLevel };
+        var baselineLevel = Context.Policy.SkipsBaselineLevels ? 1 : adapter.BaselineFeatureLevel;
+        var settings = CreateRaftSettings(context, sync as LogReplaySync) with
+        {
+            IsDurable = isDurable,
+            MaxLevel = adapter.MaxFeatureLevel,
+            BaselineLevel = baselineLevel,
+        };
         var components = new RaftCoreComponents(settings, log, adapter, catchUpScheme);
         context.Migrator = source is null ? null : new GroupMigrator(source, context, components);
         var driver = new GroupDriver(context, components, registration, storage, OnFailed);

@@ -179,13 +179,6 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         return job.Encode();
     }
 
-    /// <summary>Serializes the outbox row that cancels a job. The queue accepts it after <see cref="JobDriver.ActivateCancellationsAsync"/>.</summary>
-    internal byte[] EncodeOutboxCancellation(string id)
-    {
-        Driver.Group.ThrowIfUpgradeIsPending(JobLimits.CancellationLevel); // the row would block its outbox, also after a rollback
-        return PreparedJob.CreateCancellation(JobDriver.ValidateId(id)).Encode();
-    }
-
     private JobOptions? AddAmbientHeaders(JobOptions? options)
     {
         if (HeaderSource is null)

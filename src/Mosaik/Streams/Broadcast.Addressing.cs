@@ -4,8 +4,7 @@ using Mosaik.Streams.Protocol.Broadcasting;
 namespace Mosaik.Streams;
 
 /// <content>
-/// Sends messages to selected nodes. These messages stay in order with the sender's other messages. Nodes that run earlier releases receive
-/// every message regardless of its recipients, so the message's content must identify the intended receivers.
+/// Sends messages to selected nodes. These messages stay in order with the sender's other messages.
 /// </content>
 public sealed partial class Broadcast<T>
 {

@@ -130,12 +130,6 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     }
 
     /// <summary>
-    /// Reads the next message, waiting until one is available. This is an alias of <see cref="ReadAsync"/>.
-    /// </summary>
-    /// <inheritdoc cref="ReadAsync"/>
-    public ValueTask<T> ReceiveAsync(CancellationToken cancellationToken = default) => ReadAsync(cancellationToken);
-
-    /// <summary>
     /// Waits for at least one message, and then reads as many of the available messages as fit into a buffer.
     /// </summary>
     /// <param name="items">The buffer that receives the messages. It must not be empty.</param>

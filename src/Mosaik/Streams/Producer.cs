@@ -66,12 +66,6 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
     /// </remarks>
     public override bool TryWrite(T item) => TrySend(item) == SendResult.Accepted;
 
-    /// <summary>Queues a message for sending, waiting if necessary. This is an alias of <see cref="WriteAsync"/>.</summary>
-    /// <inheritdoc cref="WriteAsync"/>
-    /// <param name="datum">The message, which is serialized during the call.</param>
-    /// <param name="cancellationToken">A token that cancels a waiting send. The message is then not sent.</param>
-    public ValueTask SendAsync(T datum, CancellationToken cancellationToken = default) => WriteAsync(datum, cancellationToken);
-
     /// <summary>
     /// Queues a message for sending. Waits until the producer is online, earlier writes have been queued, and the
     /// buffer has space.

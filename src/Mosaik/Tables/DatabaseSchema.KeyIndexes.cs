@@ -10,7 +10,6 @@ namespace Mosaik.Collections;
 public sealed partial class DatabaseSchema
 {
     /// <summary>Declares a secondary index on a member of a table's keys or JSON values. The cluster builds the index online and maintains it.</summary>
-    /// <remarks>A member of the key permanently activates the database's feature level 3, which all members must support.</remarks>
     /// <typeparam name="TKey">The type of the table's keys.</typeparam>
     /// <typeparam name="TValue">The type of the table's values.</typeparam>
     /// <typeparam name="T1">The type of the member. For a strongly typed id in the key, name the id's own member.</typeparam>

@@ -144,7 +144,6 @@ public sealed class DatabaseTransaction : IDatabaseReader
     }
 
     /// <inheritdoc cref="TableTransaction{TKey, TValue}.Cancel" path="/summary|/typeparam|/param"/>
-    /// <remarks>The first use activates feature level 3 in the queue, after which older versions of Mosaik cannot open the queue.</remarks>
     public void Cancel<T>(WorkQueue<T> queue, string id)
     {
         ArgumentNullException.ThrowIfNull(queue);

@@ -85,8 +85,6 @@ public sealed class IndexSnapshot<TIndexKey, TKey, TValue> : IReadOnlyCollection
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    RangeRead? ILazyRange.Read => ((ILazyRange)Rows).Read;
-
     void ILazyRange.MarkAsRead() => ((ILazyRange)Rows).MarkAsRead();
 
     internal IndexSnapshot<TIndexKey, TKey, TValue> Limit(int? limit, bool fromEnd) => limit is null && !fromEnd ? this : _index.Wrap(Rows.Limit(limit, fromEnd)).Mark(_hasOneKey);

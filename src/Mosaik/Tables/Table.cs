@@ -1,5 +1,4 @@
 using System.Collections;
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
@@ -275,12 +274,6 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
             after = state.Checkpoint;
         }
     }
-
-    /// <summary>The former name of <see cref="WatchAsync"/>.</summary>
-    /// <inheritdoc cref="WatchAsync"/>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public IAsyncEnumerable<TableChange<TKey, TValue>> ChangesAsync(TableCheckpoint after = default, CancellationToken cancellationToken = default) =>
-        WatchAsync(after, cancellationToken);
 
     /// <summary>Enumerates a snapshot of this node's replica, in key order.</summary>
     /// <returns>The enumerator.</returns>

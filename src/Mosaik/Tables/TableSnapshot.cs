@@ -120,8 +120,6 @@ public class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<TKey, TV
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    RangeRead? ILazyRange.Read => _read;
-
     void ILazyRange.MarkAsRead() => Record(_span);
 
     internal static TableSnapshot<TKey, TValue> Create(

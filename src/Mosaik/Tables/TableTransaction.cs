@@ -80,10 +80,7 @@ public sealed class TableTransaction<TKey, TValue>
     public void Remove(TKey key) => Rows.Remove(key);
 
     /// <summary>Removes the rows that are in a range of keys when the transaction commits. The removal is one write, and reads no row.</summary>
-    /// <remarks>
-    /// If the transaction changes more than 10,000 rows, change feeds deliver a reset instead of the removed keys. The first use activates
-    /// feature level 4 in the table, after which older versions of Mosaik cannot open the table.
-    /// </remarks>
+    /// <remarks>If the transaction changes more than 10,000 rows, change feeds deliver a reset instead of the removed keys.</remarks>
     /// <param name="from">The first key, inclusive.</param>
     /// <param name="to">The end of the range, exclusive. The range is empty unless this key is greater than <paramref name="from"/>.</param>
     public void RemoveRange(TKey from, TKey to) => Rows.RemoveRange(from, to);
@@ -97,7 +94,6 @@ public sealed class TableTransaction<TKey, TValue>
     /// Enqueues a job exactly once if the transaction commits, and never otherwise (a transactional outbox). The job reaches the queue
     /// shortly after the commit. While the queue is unavailable or full, the table keeps the job.
     /// </summary>
-    /// <remarks>The first use activates feature level 3 in the table, after which older versions of Mosaik cannot open the table.</remarks>
     /// <typeparam name="T">The type of the job's payload.</typeparam>
     /// <param name="queue">A work queue that is open on the same node.</param>
     /// <param name="value">The payload, which is serialized immediately.</param>
@@ -112,7 +108,6 @@ public sealed class TableTransaction<TKey, TValue>
     /// Cancels the job with an id if the transaction commits, in order with the jobs that this table's transactions enqueue. The
     /// cancellation reaches the queue shortly after the commit, even if the queue is full. A job that has started by then may still complete.
     /// </summary>
-    /// <remarks>The first use activates feature level 3 in the table and in the queue, after which older versions of Mosaik cannot open them.</remarks>
     /// <typeparam name="T">The type of the job's payload.</typeparam>
     /// <param name="queue">A work queue that is open on the same node.</param>
     /// <param name="id">The job's <see cref="JobOptions.Id"/>. An unknown or finished job is ignored.</param>

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Reflection;
 using Mosaik.Collections;
 
@@ -35,13 +34,12 @@ internal static class CollectionsPage
 
     private static Type DefinitionOf(Type type) => type.IsGenericType ? type.GetGenericTypeDefinition() : type;
 
-    /// <summary>The members and extension methods of a type, without the former names of renamed members.</summary>
+    /// <summary>The members and extension methods of a type.</summary>
     private static IEnumerable<MemberInfo> MembersOf(Type type) => type.GetMembers(Declared | BindingFlags.Instance)
         .Concat(ApiPage.Types.Where(other => other.Namespace == type.Namespace || other == typeof(TableEnumerable))
             .SelectMany(static other => other.GetMethods(Declared | BindingFlags.Static))
             .Where(method => method.GetParameters() is [var first, ..] && DefinitionOf(first.ParameterType) == type))
-        .Where(static member => member is PropertyInfo or MethodInfo { IsSpecialName: false, Name: not (nameof(ToString) or "GetEnumerator") })
-        .Where(static member => member.GetCustomAttribute<EditorBrowsableAttribute>()?.State != EditorBrowsableState.Never);
+        .Where(static member => member is PropertyInfo or MethodInfo { IsSpecialName: false, Name: not (nameof(ToString) or "GetEnumerator") });
 
     private static string FormatRow(Type type, MemberInfo member)
     {

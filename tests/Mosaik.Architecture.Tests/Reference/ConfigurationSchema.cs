@@ -58,16 +58,15 @@ internal static partial class ConfigurationSchema
         }, depth: 0) + "\n";
     }
 
-    // The former names still work, but an editor does not suggest them.
     private static JsonObject DescribeReplication(string description, (string Key, JsonObject Value)[] ownKeys) => DescribeSection(
-        description, [.. ReadKeys(LoadType("ReplicationSettings"), "Keys").Select(static key => (key, Describe(typeof(ReplicationOptions), key))), .. ownKeys], "Stored", "MayFound");
+        description, [.. ReadKeys(LoadType("ReplicationSettings"), "Keys").Select(static key => (key, Describe(typeof(ReplicationOptions), key))), .. ownKeys]);
 
-    private static JsonObject DescribeSection(string description, (string Key, JsonObject Value)[] settings, params string[] formerKeys) => new()
+    private static JsonObject DescribeSection(string description, (string Key, JsonObject Value)[] settings) => new()
     {
         ["description"] = description,
         ["type"] = new JsonArray("object", "null"),
         ["properties"] = new JsonObject(settings.Select(static setting => KeyValuePair.Create(setting.Key, (JsonNode?)setting.Value))),
-        ["patternProperties"] = new JsonObject { [$"^({InAnyCase([.. settings.Select(static setting => setting.Key), .. formerKeys])})(:|$)"] = new JsonObject() },
+        ["patternProperties"] = new JsonObject { [$"^({InAnyCase([.. settings.Select(static setting => setting.Key)])})(:|$)"] = new JsonObject() },
         ["additionalProperties"] = false,
     };
 
@@ -108,7 +107,7 @@ internal static partial class ConfigurationSchema
     {
         _ when type == typeof(bool) => Suggest([true, false], Number(Matching(InAnyCase("true", "false", "yes", "no", "on", "off", "1", "0"), "true or false"), "integer", 0, 1)),
         _ when type == typeof(TimeSpan) => Number(
-            Matching($@"[0-9.:]+|[Pp]?[Tt]?([0-9.]+\s*({DurationUnits()})\s*[Tt]?)+", "a duration such as 500ms, 1m30s or 30d"), "number", 0.001m, 365 * 24 * 3600),
+            Matching($@"[0-9.]+((:[0-9.]+){{2,3}})?|[Pp]?[Tt]?([0-9.]+\s*({DurationUnits()})\s*[Tt]?)+", "a duration such as 500ms, 1m30s or 30d"), "number", 0.001m, 365 * 24 * 3600),
         _ when type == typeof(IPEndPoint) => DescribeAddress(),
         _ when type == typeof(IReadOnlyList<IPEndPoint>) => List(DescribeAddress(), DescribeAddress()),
         _ when type.IsEnum && type.IsDefined(typeof(FlagsAttribute)) =>

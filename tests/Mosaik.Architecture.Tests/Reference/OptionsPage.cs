@@ -79,15 +79,16 @@ internal static class OptionsPage
 
     private static bool IsTransportType(Type type) => type.Namespace == "Mosaik.Networking.Transport";
 
-    private static string PageOf(Type type) => type.Name switch
+    private static string? PageOf(Type type) => type.Name switch
     {
-        "QuicOptions" or "GossipOptions" or "SnapshotSyncOptions" => Tuning,
+        "QuicOptions" => null, // a node cannot pass them, so only their XML comments describe them
+        "GossipOptions" or "SnapshotSyncOptions" => Tuning,
         _ => IsTransportType(type) ? ExtensionPoints : Common,
     };
 
     private static string LinkTo(Type type, string page) => $"{(PageOf(type) == page ? "" : PageOf(type))}#{NameOf(type).ToLowerInvariant()}";
 
-    /// <summary>A seam, and a former name that forwards to a renamed option, are hidden here as in IntelliSense.</summary>
+    /// <summary>A seam is hidden here as in IntelliSense.</summary>
     private static bool IsListed(PropertyInfo property) => property.SetMethod is { IsPublic: true } && !ApiPage.IsHidden(property);
 
     /// <summary>Returns the option types that applications construct.</summary>

@@ -25,10 +25,11 @@ public sealed class ImportedValueTests : IAsyncDisposable
             "\ufeffkey,Name,Price\n1,tea,9\n3,,9", // a spreadsheet
             "key,name,price\n1,\"tea\",9\n3,,9", // PostgreSQL
             "\ufeffkey,Name,Price\n1,\"tea\",9\n2,,9", // an edited export
+            "key,Name,Price\n1,\"tea\",9\n3,,9",
         ];
         foreach (var file in files)
         {
-            Assert.Matches("line 3 of .*: a cell stands for null, but a row requires Name; .*--unchecked.*; nothing was imported$", await _fixture.ImportAsync(1, file, "--csv"));
+            Assert.Matches("line 3 of .*: value.Name would be null, but is not nullable; .*--null NULL.*--unchecked.*; nothing was imported$", await _fixture.ImportAsync(1, file, "--csv"));
             Assert.Equal([new("tea", 2.5m), new Article("milk", 1.5m)], (await table.GetSnapshotAsync()).Select(static row => row.Value));
         }
 
@@ -39,7 +40,7 @@ public sealed class ImportedValueTests : IAsyncDisposable
     }
 
     [Theory, InlineData(false), InlineData(true)]
-    public async Task A_null_that_the_application_has_stored_is_kept_and_restored(bool isVerbatim)
+    public async Task A_null_that_the_application_has_stored_is_kept_but_written_only_without_the_check(bool isVerbatim)
     {
         var table = await _fixture.OpenAsync<int, Article>();
         Article[] rows = [new(null!, 1), new("tea", 2)]; // a request has omitted the name
@@ -47,9 +48,10 @@ public sealed class ImportedValueTests : IAsyncDisposable
             await table.SetAsync(key, row);
         await _fixture.RunAsync(0, "export", "out.csv", isVerbatim ? ["--csv", "--verbatim"] : ["--csv"]);
         Assert.Contains("0 added, 0 changed, 2 unchanged", await _fixture.RunAsync(0, "import", "out.csv", "--csv"), StringComparison.Ordinal);
-        Assert.Contains("0 added, 1 changed, 1 unchanged", await _fixture.ImportAsync(0, "key,name,price\n0,,5\n1,tea,2", "--csv"), StringComparison.Ordinal);
+        await _fixture.ImportAsync(1, "key,name,price\n0,,5\n1,tea,2", "--csv");
         await table.ClearAsync();
-        await _fixture.RunAsync(0, "import", "out.csv", "--csv");
+        await _fixture.RunAsync(1, "import", "out.csv", "--csv");
+        await _fixture.RunAsync(0, "import", "out.csv", "--csv", "--unchecked");
         Assert.Equal(rows, (await table.GetSnapshotAsync()).Select(static row => row.Value));
     }
 

@@ -105,7 +105,7 @@ public sealed class TableImportTests : IAsyncDisposable
         await _fixture.ImportAsync(0, Rows, "--unchecked");
         await _fixture.RunAsync(0, "export", "out.csv", "--csv");
         await table.ClearAsync();
-        Assert.Contains("Email has cells that are read as null", await _fixture.RunAsync(0, "import", "out.csv", "--csv", "--unchecked"), StringComparison.Ordinal);
+        await _fixture.RunAsync(0, "import", "out.csv", "--csv", "--unchecked");
         await _fixture.RunAsync(0, "export", "out");
         Assert.Equal(Rows, await File.ReadAllTextAsync(_fixture.PathOf("out")));
     }
@@ -128,7 +128,7 @@ public sealed class TableImportTests : IAsyncDisposable
         }
 
         await File.WriteAllBytesAsync(_fixture.PathOf("excel"), [.. Encoding.Latin1.GetBytes("key;Email;Credit\r\n1;Kä\u0080;3\r\n")]);
-        Assert.Contains("--encoding windows-1252", await _fixture.RunAsync(1, "import", "excel", "--csv"), StringComparison.Ordinal);
+        Assert.Matches("line 2 of .*--encoding windows-1252", await _fixture.RunAsync(1, "import", "excel", "--csv"));
         await _fixture.RunAsync(2, "import", "excel", "--csv", "--encoding", "ansi");
         await _fixture.RunAsync(0, "import", "excel", "--csv", "--encoding", "windows-1252");
         Assert.Equal("Kä€", (await table.GetAsync(1))?.Value.Email);

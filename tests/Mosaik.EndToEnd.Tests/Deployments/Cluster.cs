@@ -51,10 +51,6 @@ internal sealed class Cluster(Findings findings) : IDisposable
         await Task.WhenAll(starts);
     }
 
-    /// <summary>Starts a pod that gets no requests, and need not become ready. The caller disposes it.</summary>
-    public async Task<Pod> StartUnmanagedAsync(string program, string volume) =>
-        new($"pod-{++_started}", program, volume, await Task.WhenAll(_running.Select(static pod => pod.Node)), Settings, findings);
-
     /// <summary>Sends SIGTERM to all of the pods at the same moment, and waits for their exits.</summary>
     public async Task StopAsync(params Pod[] pods)
     {

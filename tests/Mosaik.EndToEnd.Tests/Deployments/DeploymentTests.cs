@@ -1,18 +1,16 @@
-using System.Diagnostics;
 using System.Globalization;
 
 namespace Mosaik.EndToEnd.Tests.Deployments;
 
 /// <summary>
 /// A service with <c>Replicas=3</c> and data directories is deployed under HTTP load. <c>eng/scenarios/deployments</c> runs the operations,
-/// and <c>eng/compat</c> runs the cases with a released version.
+/// and <c>eng/compat</c> runs the cases with the latest release.
 /// </summary>
 [Collection("many processes")]
 public sealed class DeploymentTests : IDisposable
 {
     private static readonly string Current = Programs.PathOf("Mosaik.EndToEnd.Service");
     private static readonly string? Released = Environment.GetEnvironmentVariable("MOSAIK_RELEASED_SERVICE");
-    private static readonly string? ReleasedTool = Environment.GetEnvironmentVariable("MOSAIK_RELEASED_CLI");
     private static readonly string? LogFolder = Environment.GetEnvironmentVariable("MOSAIK_DEPLOYMENT_LOGS");
 
     private static readonly int? Rounds =
@@ -28,9 +26,6 @@ public sealed class DeploymentTests : IDisposable
     public static bool HasSignals => !OperatingSystem.IsWindows();
 
     public static bool HasRelease => Released is not null;
-
-    /// <summary>Only the recent releases, which have tables and queues, come with their CLI.</summary>
-    public static bool HasRecentRelease => HasRelease && ReleasedTool is not null;
 
     public void Dispose()
     {
@@ -87,93 +82,17 @@ public sealed class DeploymentTests : IDisposable
     [InlineData(true), InlineData(false)]
     public Task An_upgrade_and_a_rollback_lose_no_write(bool startsReleased)
     {
-        Assert.SkipUnless(startsReleased || HasRecentRelease, "Earlier releases are only upgraded and rolled back.");
-        _cluster.Settings = HasRecentRelease ? [Traffic.WithOrders] : [];
+        _cluster.Settings = [Traffic.WithOrders];
         var (first, second) = startsReleased ? (Released!, Current) : (Current, Released!); // skipped without it
         return RunAsync(first, () => _cluster.RollAsync(second), () => _cluster.RollAsync(first));
     }
 
-    /// <summary>Nine of the replicas have no vote. Released ones bond with all members, and current ones only with the voters.</summary>
-    [Fact(Skip = "see eng/compat", SkipUnless = nameof(HasRecentRelease))]
+    /// <summary>Nine of the replicas have no vote.</summary>
+    [Fact(Skip = "see eng/compat", SkipUnless = nameof(HasRelease))]
     public Task Twelve_replicas_are_upgraded_and_rolled_back()
     {
         _instances = 12;
         return An_upgrade_and_a_rollback_lose_no_write(startsReleased: true);
-    }
-
-    [Fact(Skip = "see eng/compat", SkipUnless = nameof(HasRecentRelease))]
-    public async Task Released_directories_and_backups_open_whole()
-    {
-        _cluster.Settings = [Traffic.WithOrders];
-        await _cluster.StartAsync(Released!, null, null, null); // skipped without it
-        var volumes = Array.ConvertAll(_cluster.Serving, static pod => pod.Volume);
-        await using var traffic = new Traffic(_cluster, _findings);
-        await traffic.ProgressAsync();
-        await BusyMachine.UntilAsync(
-            async () => await _cluster.SendAsync("/ballast") is not null && SnapshotsIn(volumes[0]) >= 2, "the table and the queue have snapshots");
-        await traffic.ProgressAsync();
-        await traffic.VerifyAsync();
-        await _cluster.StopAsync(_cluster.Serving);
-        var (backups, restored) = (volumes[0] + "-backups", volumes[0] + "-restored");
-        await RunToolAsync(ReleasedTool, succeeds: true, "backup-all", backups, "--data", volumes[0]);
-
-        await _cluster.StartAsync(Current, volumes);
-        await traffic.VerifyAsync();
-        await _cluster.StopAsync(_cluster.Serving);
-
-        foreach (var backup in Directory.GetFiles(backups))
-            await RunToolAsync(Programs.Tool, succeeds: true, "restore", backup, "--data", restored);
-        await _cluster.StartAsync(Current, restored, null, null);
-        await traffic.VerifyAsync();
-        Report($"{traffic.Writes} writes verified in the directories and in {Directory.GetFiles(backups).Length} backups");
-    }
-
-    [Fact(Skip = "see eng/compat", SkipUnless = nameof(HasRecentRelease))]
-    public async Task Released_members_block_a_feature_level_and_are_refused_after_it()
-    {
-        await _cluster.StartAsync(Current, null, null, null);
-        _cluster.Settings = ["Learner=true"];
-        await _cluster.StartAsync(Released!, [null]); // skipped without it
-        var (voter, learner) = (_cluster.Serving[0], _cluster.Serving[3]);
-        Assert.DoesNotContain(learner, await VotersAsync());
-        await BusyMachine.UntilAsync(async () => await _cluster.SendAsync(voter, "/activate") is { } answer && IsBlocked(answer), "the learner is named");
-        await _cluster.StopAsync(learner);
-        await BusyMachine.UntilAsync(async () => await _cluster.SendAsync(voter, "/activate") == "active", "the level is active");
-        await BusyMachine.UntilAsync(async () => await _cluster.SendAsync(voter, "/ledger/1") is not null);
-
-        using (var late = await _cluster.StartUnmanagedAsync(Released!, learner.Volume)) // skipped without it
-        {
-            await BusyMachine.UntilAsync(() => _findings.Lines.Any(static line => line.Contains("[4321]", StringComparison.Ordinal)), "the learner is refused");
-            Assert.Null(await _cluster.SendAsync(late, "/ledger/2"));
-        }
-
-        await _cluster.StopAsync(_cluster.Serving);
-        var (backup, restored) = (voter.Volume + ".backup", voter.Volume + "-restored");
-        await RunToolAsync(Programs.Tool, succeeds: true, "backup", "ledger", backup, "--data", voter.Volume);
-        await RunToolAsync(Programs.Tool, succeeds: true, "restore", backup, "--data", restored);
-        foreach (var volume in (string[])[voter.Volume, restored])
-            Assert.Contains("newer version", await RunToolAsync(ReleasedTool, succeeds: false, "inspect", "ledger", "--data", volume), StringComparison.Ordinal);
-
-        static bool IsBlocked(string answer)
-        {
-            Assert.NotEqual("active", answer);
-            return answer.Contains("does not support feature level 2", StringComparison.Ordinal);
-        }
-    }
-
-    private static int SnapshotsIn(string volume) =>
-        Directory.GetDirectories(Path.Combine(volume, "groups")).Count(static group => Directory.GetFiles(group, "*.state").Any(static file => new FileInfo(file).Length > 1_000_000));
-
-    /// <summary>Runs a verb of <c>mosaik group</c>, and returns all its output.</summary>
-    private static async Task<string> RunToolAsync(string? tool, bool succeeds, params string[] arguments)
-    {
-        Assert.NotNull(tool);
-        using var process = new Process { StartInfo = new("dotnet", [tool, "group", .. arguments]) { RedirectStandardOutput = true, RedirectStandardError = true } };
-        process.Start();
-        var output = string.Concat(await Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync()).WaitAsync(BusyMachine.Timeout));
-        await process.WaitForExitAsync();
-        Assert.True(succeeds == (process.ExitCode == 0), output);
-        return output;
     }
 
     private static void Report(string line) => TestContext.Current.TestOutputHelper?.WriteLine(line);

@@ -41,7 +41,7 @@ public sealed class ReplacementTests
         var (cache, stopped) = (host.Services.GetRequiredService<Cache<int, int>>(), host.Services.GetRequiredService<Network>().Local.Termination);
         ((IDisposable)host.Services).Dispose();
         Assert.True(stopped.IsCancellationRequested);
-        Assert.Throws<ObjectDisposedException>(() => cache.TryGet(0, out _));
+        Assert.Throws<ObjectDisposedException>(() => cache.TryGetValue(0, out _));
     }
 
     [Fact, Slow]

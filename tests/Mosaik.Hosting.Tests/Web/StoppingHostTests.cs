@@ -16,7 +16,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Hosting.Tests.Web;
 
-/// <summary>A long job or call keeps neither the web server open nor the other services from stopping in time.</summary>
+/// <summary>The services of a stopping host wait for a long job or call, but its web server does not.</summary>
 [Slow]
 public sealed class StoppingHostTests
 {
@@ -87,45 +87,33 @@ public sealed class StoppingHostTests
     {
         var builder = WebApplication.CreateEmptyBuilder(new());
         Listen(builder.WebHost);
-        var clock = new SkippingClock(ShutdownTimeout / 6);
-        AddNode(builder.Services.AddRouting().AddSingleton<TimeProvider>(clock).AddScoped<Handler, HandlerWith<IServer>>());
+        AddNode(builder.Services.AddRouting().AddScoped<Handler, HandlerWith<IServer>>());
         await using var app = builder.Build();
         app.MapGet("/", static () => "open");
         var call = await StartAsync(app, "call");
 
-        var stop = app.StopAsync();
+        var stop = await BeginStopAsync(app);
 
-        await clock.Skipped;
         using var client = new HttpClient { Timeout = BusyMachine.Timeout };
         Assert.Equal("open", await client.GetStringAsync(new Uri(app.Urls.Single())));
         _handler.Open();
         await Task.WhenAll(call, stop);
     }
 
-    [Theory, InlineData("job", 0, false), InlineData("call", 1, false), InlineData("job", 2, false), InlineData("job", 0, true), InlineData("call", 0, true)]
-    public async Task Later_services_wait_for_a_sixth_of_the_timeout_unless_a_handler_may_need_them(string work, int level, bool isNeeded)
+    [Theory, InlineData("job"), InlineData("call")]
+    public async Task A_later_service_waits_for_a_handler_that_does_not_receive_it(string work)
     {
-        var clock = new SkippingClock(ShutdownTimeout / 6);
-        var upload = new Gate();
         var hadFinished = false;
-        upload.Open();
         using var host = Hosts.Build(services =>
         {
-            var (earlier, later) = (new EarlierService(() => Task.FromResult(hadFinished = _handler.HasPassed)), new Service(upload.PassAsync));
-            services.AddSingleton<TimeProvider>(clock).AddSingleton(earlier).AddSingleton<IHostedService>(earlier);
-            services.AddScoped(typeof(Handler), isNeeded ? typeof(HandlerWith<Service>) : typeof(HandlerWith<EarlierService>));
-            AddNode(services, level);
-            services.AddSingleton(later).AddSingleton<IHostedService>(later);
+            AddNode(services.AddSingleton<TimeProvider, SkippingClock>());
+            services.AddSingleton<IHostedService>(new Service(() => Task.FromResult(hadFinished = _handler.HasPassed)));
         });
         var call = await StartAsync(host, work);
 
-        var stop = host.StopAsync();
+        var stop = await BeginStopAsync(host);
 
-        await clock.Skipped;
-        if (level < 2 && !isNeeded)
-            await upload.Entered;
-        else
-            Assert.False(upload.HasPassed);
+        Assert.Equal(HealthStatus.Unhealthy, (await Hosts.CheckAsync(host, "ready")).Status);
         _handler.Open();
         await Task.WhenAll(call, stop);
         Assert.True(hadFinished);
@@ -133,17 +121,26 @@ public sealed class StoppingHostTests
 
     private static IWebHostBuilder Listen(IWebHostBuilder web) => web.UseKestrelCore().ConfigureKestrel(static server => server.Listen(IPAddress.Loopback, 0));
 
+    private static async Task<Task> BeginStopAsync(IHost host)
+    {
+        var stopping = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var registration = host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(stopping.SetResult);
+        var stop = host.StopAsync();
+        await stopping.Task.WaitAsync(BusyMachine.Timeout);
+        return stop;
+    }
+
     private static async Task<bool> IsOpenAsync(int port)
     {
         using var client = new TcpClient();
         return await Record.ExceptionAsync(() => client.ConnectAsync(IPAddress.Loopback, port)) is null;
     }
 
-    private void AddNode(IServiceCollection services, int level = 0)
+    private void AddNode(IServiceCollection services)
     {
         new TestCluster().AddReplica(services);
         services.AddSingleton(_handler).Configure<HostOptions>(static options => options.ShutdownTimeout = ShutdownTimeout);
-        var mosaik = services.AddMosaik("shop", options => Hosts.FastShutdown(options) with { StrictnessLevel = level, Replicas = 1 });
+        var mosaik = services.AddMosaik("shop", static options => Hosts.FastShutdown(options) with { Replicas = 1 });
         mosaik.AddFunction(Export, new() { Timeout = BusyMachine.Timeout }).AddHandler<Handler>(new() { DrainTimeout = BusyMachine.Timeout });
         mosaik.AddWorkQueue<string>("exports", static options => options with { WriteTimeout = BusyMachine.Timeout, Lease = BusyMachine.Timeout }).AddWorker<Handler>();
     }
@@ -191,13 +188,6 @@ public sealed class StoppingHostTests
         public T Dependency => dependency;
     }
 
-    private sealed class EarlierService(Func<Task> stopAsync) : IHostedService
-    {
-        public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-        public Task StopAsync(CancellationToken cancellationToken) => stopAsync();
-    }
-
     private sealed class Service(Func<Task> stopAsync) : IHostedService
     {
         public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -205,25 +195,10 @@ public sealed class StoppingHostTests
         public Task StopAsync(CancellationToken cancellationToken) => stopAsync();
     }
 
-    /// <summary>Fires the timers of one duration immediately.</summary>
-    private sealed class SkippingClock(TimeSpan duration) : TimeProvider
+    /// <summary>Fires a timer at once if it lasts for a small part of the shutdown timeout, so a service that waits only that long stops too early.</summary>
+    private sealed class SkippingClock : TimeProvider
     {
-        private readonly TaskCompletionSource _skipped = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-        /// <summary>Completes after a timer has fired, and its synchronous continuations have run.</summary>
-        public Task Skipped => _skipped.Task.WaitAsync(BusyMachine.Timeout);
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            if (dueTime != duration)
-                return base.CreateTimer(callback, state, dueTime, period);
-            return base.CreateTimer(Fire, state, TimeSpan.Zero, period);
-
-            void Fire(object? argument)
-            {
-                callback(argument);
-                _skipped.TrySetResult();
-            }
-        }
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            base.CreateTimer(callback, state, dueTime > ShutdownTimeout / 7 && dueTime < ShutdownTimeout / 2 ? TimeSpan.Zero : dueTime, period);
     }
 }

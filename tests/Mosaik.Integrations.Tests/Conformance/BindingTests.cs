@@ -61,7 +61,7 @@ public sealed class BindingTests
         Check(services.GetRequiredService<IOptionsMonitor<MosaikStorageOptions>>().Get("Default").BaseReplicationOptions);
     }
 
-    [Theory, InlineData("Role=Leader", "must be Voter or Learner"), InlineData("Stored=true", "contradicts Stored"), InlineData("Size=3", "is not a known setting")]
+    [Theory, InlineData("Role=Leader", "must be Voter or Learner"), InlineData("Size=3", "is not a known setting")]
     public async Task A_wrong_setting_fails_the_start(string setting, string error)
     {
         using var host = Hosts.Build(static services => services.AddMosaikLocks().AddMosaik("shop", Hosts.FastShutdown), "Locks:IsStored=false", $"Locks:{setting}");

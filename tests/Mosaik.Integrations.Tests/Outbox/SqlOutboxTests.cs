@@ -71,7 +71,7 @@ public sealed class SqlOutboxTests : IDisposable
         for (var i = 0; i < 300; i++)
             db.Enqueue(small, i, i < 298 ? null : new() { Id = $"{i}" });
         await SaveAsync(db);
-        NodeOutboxes.Of(small.Driver.Context).GetLanes(small.Driver, isJobUnknown: true).ForEach(lane => lane.MaxSearchedRows = maxSearchedRows);
+        NodeOutboxes.Of(small.Driver.Context).GetLanes(small.Driver).ForEach(lane => lane.MaxSearchedRows = maxSearchedRows);
         Assert.Equal(JobState.Waiting, (await small.GetStatusAsync("298"))?.State);
         Assert.True(await small.CancelAsync("298"));
         _ = small.ProcessAsync(HandleAsync, new() { Concurrency = 1 });

@@ -13,7 +13,7 @@ public sealed class HostedQueueRestoreTests : IDisposable
     public void Dispose() => _store.Delete(recursive: true);
 
     [Fact]
-    public async Task A_hosted_worker_survives_a_restore_to_before_the_feature_level()
+    public async Task A_hosted_worker_survives_a_restore_under_load()
     {
         var token = TestContext.Current.CancellationToken;
         using var host = Hosts.Build(
@@ -29,7 +29,7 @@ public sealed class HostedQueueRestoreTests : IDisposable
         await BusyMachine.UntilAsync(() => _store.EnumerateFiles("state-*", SearchOption.AllDirectories).Any());
         var time = DateTimeOffset.UtcNow;
         await BusyMachine.UntilAsync(() => DateTimeOffset.UtcNow > time.AddMilliseconds(50));
-        await queue.ResumeAsync(cancellationToken: token); // activates level 2
+        await queue.PauseAsync(cancellationToken: token); // the restore undoes the pause
 
         var client = new ClusterClient(toolNode.Local, static _ => null);
         var restore = BusyMachine.UntilAsync(async () => await client.RestoreAsync(MemberReports.Create(queue.Driver.Group.Driver), time, token) is null);
@@ -38,7 +38,6 @@ public sealed class HostedQueueRestoreTests : IDisposable
         await restore;
 
         await queue.EnqueueAsync(3, new() { Id = "last" }, token);
-        Assert.Equal(1, queue.Driver.Read(static replica => replica.FeatureLevel));
         Assert.Equal(JobState.Completed, (await queue.WaitAsync("last", token))?.State);
         await host.StopAsync(token);
     }

@@ -19,7 +19,7 @@ internal sealed partial class ApplicationWorld
         await ExpectHealthyAsync();
         await _pods[0].Queue.EnqueueAsync(ShopPod.DirectJob);
         await ExpectBackedUpAsync();
-        await MarkAsync(); // precedes every feature level, and the first write to the other groups
+        await MarkAsync(); // precedes every feature level that a call activates, and the first write to the other groups
         await PassAsync(2);
         await _pods[0].Queue.SetScheduleAsync("report", "*/3 * * * * *", ShopPod.ScheduledJob);
         await CheckAsync();

@@ -24,7 +24,7 @@ internal sealed partial class ApplicationWorld : NodeWorld
     private readonly SimulatedStore _store;
     private readonly BackupLimits _limits;
     private readonly int _replicas;
-    private readonly bool _hasVolumes, _hasDatabase;
+    private readonly bool _hasVolumes, _hasDatabase, _startsAtLevelOne;
     private readonly List<ShopPod> _pods = [];
 
     // The numbers that the application may have, and those that it must have, with the time of their acknowledgement.
@@ -44,6 +44,7 @@ internal sealed partial class ApplicationWorld : NodeWorld
         _limits = _random.OneIn(2) ? new() { SnapshotThresholdBytes = _random.Pick(1, 2) * LogChain.RequestCostBytes, TargetChunkBytes = 4096 } : new();
         _replicas = _random.Pick(1, 3);
         _hasVolumes = RandomOf("volumes").OneIn(2);
+        _startsAtLevelOne = RandomOf("levels").OneIn(2);
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(_random.Pick(2, 10)), 0);
     }
 
@@ -78,6 +79,7 @@ internal sealed partial class ApplicationWorld : NodeWorld
             var node = await StartNodeAsync($"n{_starts}", new NetworkOptions
             {
                 Replicas = _replicas,
+                Policy = new() { SkipsBaselineLevels = _startsAtLevelOne },
                 Backup = Url,
                 RestoreFrom = restoreFrom,
                 MemoryQuota = "1MiB",

@@ -11,6 +11,7 @@ internal static class RestoreGuardScenarios
 {
     private const string Idle = "a restore does not replace an idle cluster", Reread = "a restore reads the end of the backup again";
     private const string Prompt = "a lost cluster is restored promptly", Cheap = "an idle cluster makes one request per 5 s at most";
+    private const string CheapRefusal = "a refused restore makes fewer than 2.5 requests per second and replica";
 
     public static IWorld World { get; } = new BackupWorldKind(
         "restore-guards", "restores meet an idle cluster, a cluster that writes late, another service, and a store that fails or rejects writes",
@@ -191,6 +192,9 @@ internal static class RestoreGuardScenarios
         await world.PassAsync(60);
         world.Require(world.Restorers.Count == 0 && !IsClaimed(world), Idle, "the copy has been restored");
         world.Require(green.TrueForAll(static pod => pod.IsUnreadyBecause("to rehearse a restore") && pod.Reports("restore-required")), Idle, "the cause is not named");
+        var requests = world.Store.Requests;
+        await world.PassAsync(60);
+        world.Require(world.Store.Requests - requests < 150 * green.Count, CheapRefusal, $"{green.Count} replicas made {world.Store.Requests - requests} requests in 60 s");
         var state = await world.WriteAsync(blue);
         await world.StopAsync(blue, crashes: false);
         await world.ExpectReadyAsync(green);

@@ -40,7 +40,7 @@ internal static class RestoreRolloutScenarios
         world.Require(world.Restorers.Count == 1, OneHistory, $"{world.Restorers.Count} pods have restored");
     }
 
-    // Without faults, exactly one pod downloads the backup. An earlier release without the setting may stall the restore until it has it.
+    // Without faults, exactly one pod downloads the backup.
     private static async Task DisagreeAsync(BackupWorld world)
     {
         var points = await CreateBackupAsync(world);
@@ -52,16 +52,8 @@ internal static class RestoreRolloutScenarios
         }
 
         await world.PassAsync(20 + 15); // the challenge precedes the download
-        var mayStall = cluster.Exists(static pod => pod.Backup?.Source is null && !pod.Node.Groups.Context.Options.SharesRestoreSource)
-            || cluster.Where(static pod => pod.Backup?.Source is not null).MinBy(static pod => pod.Node.Local.Id)?.Node.Groups.Context.RestoreSource is null;
         world.Require(world.Restorers.Count <= 1, OneHistory, $"{world.Restorers.Count} pods have restored");
-
-        // A pod of an earlier release yields only to a smaller id, so no other pod may overtake it, even if that pod wins the race.
-        // In a cluster of five, the restore can start before the pod with the smallest id has connected.
-        var first = cluster.MinBy(static pod => pod.Node.Local.Id)!; // not empty
-        if (cluster.Count == 3 && first.Backup?.Source is not null && !first.Node.Groups.Context.Options.SharesRestoreSource)
-            world.Require(world.Restorers.TrueForAll(name => name == first.Node.Local.Name), OneHistory, "a pod has overtaken an earlier release");
-        world.Require(mayStall || cluster.TrueForAll(static pod => pod.IsReady), OneIsEnough, "the pods are not ready");
+        world.Require(cluster.TrueForAll(static pod => pod.IsReady), OneIsEnough, "the pods are not ready");
     }
 
     // A crashed or isolated pod may have loaded another point, so the invariant is that only one history ever serves.
@@ -154,11 +146,8 @@ internal static class RestoreRolloutScenarios
         static Map<int, int> Open(BackupPod pod) => pod.Node.Collections.Map<int, int>("added");
     }
 
-    private static void ChooseSettings(BackupWorld world, List<(string? Source, List<uint> State)> points, bool hasSource) => world.Settings = world.Settings with
-    {
-        RestoreFrom = hasSource ? world.Random.Pick(points).Source : null,
-        Groups = new() { SharesRestoreSource = !world.Random.OneIn(3) },
-    };
+    private static void ChooseSettings(BackupWorld world, List<(string? Source, List<uint> State)> points, bool hasSource) =>
+        world.Settings = world.Settings with { RestoreFrom = hasSource ? world.Random.Pick(points).Source : null };
 
     private static async Task<BackupPod> ReplaceAsync(BackupWorld world, List<BackupPod> cluster, BackupPod pod, bool crashes)
     {

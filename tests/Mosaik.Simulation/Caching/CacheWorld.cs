@@ -41,7 +41,7 @@ internal sealed class CacheWorld(ulong seed, RunOptions options) : NodeWorld(see
             await RecoverAsync();
 
             // Only the writes of a crashed node can be lost permanently, which makes the others invalidate unrelated entries.
-            if (!hasCrashed && _replicas.Find(static r => !r.Cache.TryGet(Bystander, out _)) is { } poorer)
+            if (!hasCrashed && _replicas.Find(static r => !r.Cache.TryGetValue(Bystander, out _)) is { } poorer)
                 Fail("unrelated entries survive", $"n{poorer.Index} has lost an entry that nobody has changed");
         }
 
@@ -183,7 +183,7 @@ internal sealed class CacheWorld(ulong seed, RunOptions options) : NodeWorld(see
 
     private void CheckLocal(Replica replica, int key)
     {
-        if (replica.Cache.TryGet(NameOfKey(key), out var value))
+        if (replica.Cache.TryGetValue(NameOfKey(key), out var value))
             Check(replica, key, value);
     }
 

@@ -20,6 +20,7 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
     private readonly List<Pod> _pods = [];
     private readonly List<(long Job, DateTimeOffset At)> _runs = [];
     private readonly SortedSet<string> _skewed = new(StringComparer.Ordinal);
+    private bool _startsAtLevelOne;
 
     private RandomSource Script => field ??= RandomOf("script");
 
@@ -36,6 +37,7 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
     protected override async Task RunAsync()
     {
         var count = Script.Pick(1, 3, 3);
+        _startsAtLevelOne = RandomOf("levels").OneIn(2);
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(Script.Pick(2, 25)), 0);
         await StartAsync([.. Enumerable.Range(0, count).Select(i => new NodeDisk(this, i, 2))]);
         var (isSingle, error, seconds) = (count > 1 && Script.OneIn(2), Script.Pick(-3600, -40, 40, 3600, 86_400), Script.Pick(0.2, 12, 45));
@@ -82,7 +84,8 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
         if (isSingle || error <= 40)
             await CheckRowAsync("before", exists: true);
         var isBrief = isSingle || Math.Abs(error) <= 40 || (error < 0 && seconds < 20);
-        Check(!isBrief || Any.Table.SharedInstance.Group.When.Status.Current.Core.ActiveLevel == 1, "only a lasting error activates a level", "the table has level 2");
+        var expectedLevel = _startsAtLevelOne ? 1 : 4;
+        Check(!isBrief || Any.Table.SharedInstance.Group.When.Status.Current.Core.ActiveLevel == expectedLevel, "only a lasting error activates a level", "the table has another level");
         Check(!isBrief || restarts || _runs.Where(static run => run.Job > 0).CountBy(static run => run.Job).All(static runs => runs.Value == 1), "an occurrence runs once", "one ran twice");
     }
 
@@ -100,7 +103,7 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
         Check(!held.HandleLostToken.IsCancellationRequested && await Any.Locks.CreateLock("lock").TryAcquireAsync() is null, Leases, "the lock was lost");
         Check(_runs.Count(static run => run.Job == HeldJob) == 1, Leases, "the running job was reassigned");
         Check(await Any.Table.GetAsync("process") is not null, Leases, "the ephemeral row has expired");
-        Check(_pods.TrueForAll(static pod => pod.Cache.TryGet("before", out _)), Early, "a cache entry is gone");
+        Check(_pods.TrueForAll(static pod => pod.Cache.TryGetValue("before", out _)), Early, "a cache entry is gone");
         foreach (var pod in _pods)
         {
             var value = await pod.Cache.GetAsync("order");
@@ -128,7 +131,7 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
 
             // Discovery disconnects the caches of nodes whose clocks differ by more than MaxTimeDrift.
             var reader = Script.Pick(_pods.FindAll(pod => (pod.Clock.WallOffset - writer.Clock.WallOffset).Duration() < new DiscoveryOptions().MaxTimeDrift));
-            Check(reader.Cache.TryGet("ttl", out _) == exists, exists ? Early : Late, "the cache entry");
+            Check(reader.Cache.TryGetValue("ttl", out _) == exists, exists ? Early : Late, "the cache entry");
             Check(_runs.Exists(run => run.Job == DelayedJob && run.At > start) != exists, exists ? Early : Late, "the delay of the job");
         }
 
@@ -173,6 +176,7 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
             var network = await StartNodeAsync(NameOf(i), new NetworkOptions
             {
                 Replicas = disks.Length,
+                Policy = new() { SkipsBaselineLevels = _startsAtLevelOne },
                 BindAddresses = [new IPEndPoint(addresses[i], Port)],
                 Peers = [$"dns:service:{Port}"],
                 HostLookup = (_, _) => Task.FromResult(addresses),

@@ -53,9 +53,9 @@ internal sealed record Workload(string Name, int Callers, int Count, Func<Metere
             for (var sent = 0; sent < count; sent += burst)
             {
                 for (var i = 0; i < burst; i++)
-                    await producer.SendAsync(message);
+                    await producer.WriteAsync(message);
                 for (var i = 0; i < burst; i++)
-                    await consumer.ReceiveAsync();
+                    await consumer.ReadAsync();
             }
         };
     }

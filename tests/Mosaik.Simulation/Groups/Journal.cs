@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
+using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using Mosaik.Groups;
 using Mosaik.Primitives;
-using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Groups;
 
@@ -134,7 +134,7 @@ internal class Journal(Membership owner) : IStateMachine<Note, Question, Answer,
         BinaryPrimitives.WriteInt64LittleEndian(bytes[8..], line.Note.Client);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[16..], line.Note.Number);
         _lines.Add(line);
-        _hashes.Add(XxHash3.Hash(bytes));
+        _hashes.Add(XxHash3.HashToUInt64(bytes));
     }
 
     /// <summary>A note and its log position.</summary>

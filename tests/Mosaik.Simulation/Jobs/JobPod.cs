@@ -33,6 +33,7 @@ internal sealed class JobPod(NodesWorld world, int index)
         {
             Name = $"n{index}",
             Replicas = 3,
+            Policy = new() { SkipsBaselineLevels = world.SkipsBaselineLevels },
             BindAddresses = [new IPEndPoint(Address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult(world.Addresses),

@@ -22,6 +22,7 @@ internal sealed class NodesWorld : NodeWorld
         : base(seed, options)
     {
         Script = RandomOf("script");
+        SkipsBaselineLevels = RandomOf("levels").OneIn(3);
         Ledger = new JobLedger(Script, () => Now, Fail);
         Transports.Links.Default = Links(TimeSpan.FromMilliseconds(Script.Pick(2, 10, 30)), 0);
     }
@@ -29,6 +30,9 @@ internal sealed class NodesWorld : NodeWorld
     public RandomSource Script { get; }
 
     public JobLedger Ledger { get; }
+
+    /// <summary>Whether the queue stays at feature level 1 until a call needs a higher level.</summary>
+    public bool SkipsBaselineLevels { get; }
 
     /// <summary>The versions of the stored schedule whose job has started.</summary>
     public HashSet<int> StoredRuns { get; } = [];
@@ -112,7 +116,7 @@ internal sealed class NodesWorld : NodeWorld
     private Task ExpectOccurrenceAsync(Func<bool> hasRun) =>
         UntilAsync(() => hasRun() || IsFull(), 300, "due occurrences run", "the job of a schedule starts", TimeSpan.FromMilliseconds(250));
 
-    /// <summary>Sets, changes and removes a schedule during the faults. The first call activates feature level 2.</summary>
+    /// <summary>Sets, changes and removes a schedule during the faults. At level 1, the first call activates level 2.</summary>
     private async Task ChangeScheduleAsync()
     {
         foreach (var version in (int[])[1, 2])

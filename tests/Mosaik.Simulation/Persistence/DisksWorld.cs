@@ -193,7 +193,6 @@ internal sealed partial class DisksWorld
     private void Bond(Process one, Process other)
     {
         var number = ++_bonds;
-        var traits = BondTraits.SupportsBootstrapQuorum | BondTraits.ReducedVoterSets | BondTraits.AnnouncesDeparture | BondTraits.PreVote;
         foreach (var (near, far) in new[] { (one, other), (other, one) })
         {
             near.Post(() =>
@@ -202,7 +201,7 @@ internal sealed partial class DisksWorld
                     near.Bonds.Remove(old.Number);
                 near.Bonds.Add(number, new Wire(far, number));
                 var disk = far.Host.HasDisk ? BondTraits.Durable : BondTraits.None;
-                near.Core.OnBondUp(number, far.Member, supportsExtensions: true, isVoter: true, Loop.Now, near.Effects, traits | disk, far.Core.Profile);
+                near.Core.OnBondUp(number, far.Member, supportsExtensions: true, isVoter: true, Loop.Now, near.Effects, disk, far.Core.Profile);
             });
         }
     }

@@ -67,7 +67,7 @@ internal sealed record RaftPlan(
     int Nodes, int Voters, RaftStyle Style, RaftFaults Faults, int Learners, int Spares, int Plain, int Steps, RaftLimits Limits)
 {
     /// <summary>Changes whenever the same seed would mean another run.</summary>
-    public const int Version = 9;
+    public const int Version = 10;
 
     public bool IsMajority => Voters > 0;
 

@@ -103,6 +103,10 @@ internal sealed partial class RaftWorld
         Faults.Count(FaultKind.Malformed);
     }
 
+    // For three kinds of message, these bytes would be a valid body.
+    private static byte[] UnknownMessage(RaftMessageKind kind) =>
+        [kind is RaftMessageKind.ActivateLevel or RaftMessageKind.Leaving or RaftMessageKind.LatencyProbe ? byte.MaxValue : (byte)kind, 1, 2, 3];
+
     private static string StateOf(ClusterNode node) =>
         $"{node} follows {node.Core.Leader}, voted for {node.Core.VotedFor}, roster of {node.Core.CurrentVoters.Count}, "
         + $"committee of {node.Core.VotingMemberCount}, {node.Core.PendingCount} calls, timer {node.Core.ElectionDeadline}";
@@ -125,7 +129,7 @@ internal sealed partial class RaftWorld
             4 => ("a candidacy of no term", Bytes(RaftFrames.EncodeRequestVote(new Term(TooLarge), from.Peer, ahead))),
             5 => ("an answer of no term", Bytes(RaftFrames.EncodeAppendEntriesResponse(new Term(TooLarge), last.Index, Vote.Granted, default))),
             6 => ("half a candidacy", Bytes(RaftFrames.EncodeRequestVote(later, from.Peer, ahead))[..20]),
-            7 => ("nothing known", [(byte)(9 + _random.NextBelow(100) is var kind and not (int)RaftMessageKind.ActivateLevel ? kind : byte.MaxValue), 1, 2, 3]),
+            7 => ("nothing known", UnknownMessage((RaftMessageKind)(9 + _random.NextBelow(100)))),
             8 => ("an entry without a kind", Bytes(Entries(later, from.Peer, last, []))),
             9 => ("an entry of an unknown kind", Bytes(Entries(later, from.Peer, last, [9, 1]))),
             10 => ("a no-op that says something", Bytes(Entries(later, from.Peer, last, [(byte)EntryKind.NoOp, 1]))),

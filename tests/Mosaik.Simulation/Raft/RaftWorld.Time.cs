@@ -202,7 +202,7 @@ internal sealed partial class RaftWorld
         if (_cluster.Nodes.All(static n => n.Machine.Preference.IsObserver))
             _cluster.Nodes.First().Machine.Preference = LeadershipPreference.Normal;
         _cluster.Mesh();
-        if (_plan.IsMajority && _cluster.Nodes.All(n => n.Core.LogPosition.Index.IsZero) && TooManyToBootstrap())
+        if (_plan.IsMajority && _cluster.Nodes.All(n => n.Core.LogPosition.Index.IsZero) && CannotBootstrap())
             return;
         var stable = 0;
         if (!WaitFor(() => (stable = IsConverged() ? stable + 1 : 0) > StableTicks))
@@ -248,7 +248,7 @@ internal sealed partial class RaftWorld
             throw new InvariantViolationException("progress", $"c{last} does not reach everybody; {_cluster}");
     }
 
-    // Adds more voters than allowed. The leader must report them and otherwise ignore them.
+    // Adds standbys, which must not change the roster.
     private void AddSurplusVoters(ClusterNode leader)
     {
         for (var i = _cluster.Nodes.Count(n => n.Settings.IsVoter); i <= _plan.Voters + (_plan.Voters / 2); i++)
@@ -271,8 +271,8 @@ internal sealed partial class RaftWorld
             throw new InvariantViolationException("QUIET", $"{_cluster.Delivered - before} messages in 2 s of nothing, {most} are enough; {_cluster}");
     }
 
-    // By design, a group does not bootstrap while surplus voters are connected.
-    private bool TooManyToBootstrap() => _cluster.Nodes.Count(n => n.Settings.IsVoter) != _plan.Voters;
+    // By design, a group bootstraps only among n to 2n - 1 voters.
+    private bool CannotBootstrap() => _cluster.Nodes.Count(static n => n.Settings.IsVoter) is var count && (count < _plan.Voters || count >= 2 * _plan.Voters);
 
     private bool IsConverged()
     {

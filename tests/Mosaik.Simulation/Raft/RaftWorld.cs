@@ -132,12 +132,25 @@ internal sealed partial class RaftWorld
             _cluster.Start($"x{i}", s => Configure(s) with { IsVoter = false }, clock: AnyClock());
         if (_plan.Style is not (RaftStyle.SeparateBoot or RaftStyle.Sides))
             _cluster.Mesh();
+        if (_plan is { IsMajority: true, Style: RaftStyle.Events } && _extra.NextBelow(8) == 0)
+            MeetTooManyVoters();
         if (_plan is { IsMajority: true, Style: RaftStyle.Events or RaftStyle.Meshes, Faults: RaftFaults.Restarts } && _random.NextBelow(3) == 0)
             RestartBootstrapLeader();
         if (_plan.IsMajority && _plan.Style != RaftStyle.Time)
             Bootstrap();
         for (var i = 0; i < _plan.Spares; i++)
             Join($"s{i}");
+    }
+
+    // Among 2n voters, two sets of n could each bootstrap the group. A voter must then not campaign, and must repeat its warning.
+    private void MeetTooManyVoters()
+    {
+        string[] surplus = [.. Enumerable.Range(0, _plan.Voters).Select(static i => $"t{i}")];
+        Array.ForEach(surplus, name => _cluster.Start(name, Configure));
+        _cluster.Mesh();
+        for (var end = _cluster["n0"].Now + TimeSpan.FromMinutes(2); _cluster["n0"].Now < end;)
+            _cluster.TimeOut("n0");
+        Array.ForEach(surplus, name => _cluster.Crash(name, departs: true));
     }
 
     // Standby voters and restarts are valid only after the bootstrap entry has reached every voter.

@@ -4,7 +4,7 @@ using Mosaik.Simulation.Raft.Cluster;
 namespace Mosaik.Simulation.Raft;
 
 /// <summary>
-/// The world <c>raft/rival-bootstraps</c>: a scripted run that random schedules do not reach. An observer alternates between two legacy
+/// The world <c>raft/rival-bootstraps</c>: a scripted run that random schedules do not reach. An observer alternates between two Rust
 /// leaders of term 1, while its bonds stay open. Their entries have equal indexes and terms, but different commands.
 /// </summary>
 internal sealed class RivalBootstrapsWorldKind : IWorld

@@ -33,7 +33,7 @@ internal static class StreamScripts
         async Task SendAsync(char letter)
         {
             for (var i = 0; i < Burst; i++)
-                await producer.SendAsync(new string(letter, MessageLength));
+                await producer.WriteAsync(new string(letter, MessageLength));
         }
     }
 }

@@ -93,7 +93,7 @@ public sealed class QueueRestoreTests : IDisposable
     [Fact]
     public void A_busy_queue_survives_a_restore_to_before_its_feature_level() => _world.Run(async () =>
     {
-        var nodes = await StartClusterAsync("shop", Options);
+        var nodes = await StartClusterAsync("shop", Options with { Policy = new() { SkipsBaselineLevels = true } });
         var queues = Array.ConvertAll(nodes, StartWorker);
         await queues[0].EnqueueAsync(1);
         await WaitAsync(10);
@@ -119,6 +119,27 @@ public sealed class QueueRestoreTests : IDisposable
         await WaitAsync(1);
         Assert.Equal(3, _runs.Count(static value => value == 3));
         Assert.Equal((1, 3), queues[0].Driver.Read(static replica => (replica.FeatureLevel, replica.Processes.Count)));
+    });
+
+    [Fact]
+    public void A_backup_of_level_1_is_restored_at_the_baseline_level_although_a_voter_is_missing() => _world.Run(async () =>
+    {
+        var oldNodes = await StartClusterAsync("shop", Options with { Policy = new() { SkipsBaselineLevels = true } });
+        await Array.ConvertAll(oldNodes, static node => node.Jobs.WorkQueue<int>("mails"))[0].EnqueueAsync(1, new() { Id = "job" });
+        await WaitAsync(10);
+        Array.ForEach(oldNodes, _world.Crash);
+
+        var nodes = await StartClusterAsync("shop", Options with { RestoreFrom = Options.Backup });
+        var queues = Array.ConvertAll(nodes, static node => node.Jobs.WorkQueue<int>("mails"));
+        while (!Array.Exists(queues, static queue => queue.GetStatistics().Bytes > 0))
+            await WaitAsync(0.001);
+        var missing = Array.FindIndex(queues, static queue => queue.GetStatistics().Bytes == 0);
+        _world.Crash(nodes[missing]);
+
+        var survivor = queues[(missing + 1) % 3];
+        await survivor.When.Online();
+        Assert.True(await survivor.CancelAsync("job"));
+        Assert.False(survivor.When.RosterComplete().IsMet);
     });
 
     [Fact]

@@ -258,24 +258,6 @@ public sealed class CacheCoreTests
     }
 
     [Fact]
-    public void A_node_of_the_first_releases_gets_whole_values_and_obeys_a_clear()
-    {
-        var net = new CoreNet(CoreNet.Defaults with { ChunkBytes = 1 }) { Legacy = { 2 } }.With(3);
-        net.Write(0, 1, 1_000_000);
-        net.Write(2, 2, 2);
-        net.Run(0.1);
-        Assert.Equal((1_000_000, 2, 2), (net.Peek(2, 1), net.Peek(0, 2), net[2].Members.Count()));
-
-        net[0].RemoveByPrefix([], net.Now);
-        net.Flush(0);
-        net.Run(0.1);
-        var lookup = net.LookUp(1, 1);
-        net.Run(6);
-        Assert.Equal(LookupState.Missing, lookup.State);
-        Assert.All(net.Cores.Keys, slot => Assert.Equal((null, null), (net.Peek(slot, 1), net.Peek(slot, 2))));
-    }
-
-    [Fact]
     public void Fuzzed_messages_do_not_crash_the_core()
     {
         var (random, samples) = (new SimulationRandom(1), new List<byte[]>());

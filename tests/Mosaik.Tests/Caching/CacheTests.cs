@@ -20,13 +20,13 @@ public sealed class CacheTests : IDisposable
         var start = _world.Nodes.Now;
         await using var cache = node.Collections.Cache<string, List<int>>("c");
         await cache.SetAsync("a", [1]);
-        Assert.True(cache.TryGet("a", out var first));
+        Assert.True(cache.TryGetValue("a", out var first));
         first.Add(2);
         Assert.Equal([1], (await cache.GetAsync("a")).Value);
         Assert.False((await cache.GetAsync("b")).HasValue);
         Assert.Equal([3], await cache.GetOrAddAsync("b", static (_, _) => new([3])));
         cache.Remove("a");
-        Assert.Equal((1, false), (cache.Count, cache.TryGet("a", out _)));
+        Assert.Equal((1, false), (cache.Count, cache.TryGetValue("a", out _)));
         Assert.Equal(start, _world.Nodes.Now);
     });
 
@@ -287,10 +287,10 @@ public sealed class CacheTests : IDisposable
         for (byte i = 1; !large.IsCompleted; i++)
         {
             await _world.Nodes.WithinAsync(caches[0].SetAsync("cart", [i]), 0.5);
-            Assert.True(caches[1].TryGet("cart", out var cart) && cart[0] == i, "a member has the old value");
+            Assert.True(caches[1].TryGetValue("cart", out var cart) && cart[0] == i, "a member has the old value");
         }
 
-        Assert.All(caches, cache => Assert.True(cache.TryGet("report 1", out var report) && report.AsSpan().SequenceEqual(value)));
+        Assert.All(caches, cache => Assert.True(cache.TryGetValue("report 1", out var report) && report.AsSpan().SequenceEqual(value)));
         Assert.True((await early).HasValue);
 
         await using var joining = (await _world.JoinAsync(_nodes)).Collections.Cache<string, byte[]>("c");
@@ -413,7 +413,7 @@ public sealed class CacheTests : IDisposable
         Assert.False((await cache.GetAsync(new string('x', 20_000))).HasValue);
     });
 
-    private static int? Peek(Cache<string, int> cache, string key) => cache.TryGet(key, out var value) ? value : null;
+    private static int? Peek(Cache<string, int> cache, string key) => cache.TryGetValue(key, out var value) ? value : null;
 
     private async Task<Cache<string, int>[]> OpenAsync(int count, CacheOptions? options = null)
     {

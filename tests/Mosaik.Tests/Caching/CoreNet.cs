@@ -30,12 +30,6 @@ internal sealed class CoreNet(CacheSettings settings)
     /// </summary>
     public Func<int, int, int[]> Delays { get; set; } = static (_, _) => [1];
 
-    /// <summary>
-    /// The slots that emulate the first releases: they neither send nor read message extensions, and receive the messages for all
-    /// recipients.
-    /// </summary>
-    public HashSet<int> Legacy { get; } = [];
-
     /// <summary>Called after a core has received a message.</summary>
     public Action<CacheCore, CacheMessage>? Received { get; set; }
 
@@ -119,10 +113,9 @@ internal sealed class CoreNet(CacheSettings settings)
         Stepped?.Invoke(this[from]);
         while (this[from].BuildNextMessage(Now) is { } message)
         {
-            foreach (var to in Cores.Keys.Where(to => to != from && (message.RecipientPeer is null || message.RecipientPeer == Ids[to] || Legacy.Contains(to))))
+            foreach (var to in Cores.Keys.Where(to => to != from && (message.RecipientPeer is null || message.RecipientPeer == Ids[to])))
             {
                 var bytes = new ArrayBufferWriter<byte>();
-                message.SupportsExtensions = !Legacy.Contains(from) && !Legacy.Contains(to);
                 CacheWire.Encode(message, bytes);
                 foreach (var delay in Delays(from, to))
                     Later(TimeSpan.FromMilliseconds(delay), () => Deliver(from, to, bytes));

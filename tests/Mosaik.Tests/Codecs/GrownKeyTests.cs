@@ -1,9 +1,5 @@
 using Mosaik.Collections;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver.Layouts;
-using Mosaik.Groups.Protocol.Bonds;
-using Mosaik.Groups.Protocol.Definitions;
-using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
@@ -77,27 +73,6 @@ public sealed class GrownKeyTests : IDisposable
         var targets = Array.ConvertAll(hosts, host => host.Node.Collections.Table<int, int>("target", Options with { Migration = migration }));
         await _stored.World.UntilAsync(() => hosts.Any(static host => host.Log.Lines.Any(static line => line.Id == 5032)), 90, "the migration has failed");
         Assert.ThrowsAny<MosaikException>(() => targets[0].Count);
-    });
-
-    [Fact]
-    public void A_key_cannot_grow_while_a_member_runs_an_earlier_library() => _stored.Run(async () =>
-    {
-        var hosts = await _stored.StartAsync(3);
-        await RestartAsync<OldKey>(hosts);
-        var context = hosts[0].Node.Groups.Drivers.First().Context;
-        var guard = new LayoutGuard(context, new GroupLayouts(Of<OldKey>()));
-        Assert.False(Accepts<NewKey>(1, isUpgraded: false));
-        Assert.True(Accepts<OldKey>(1, isUpgraded: false));
-        Assert.False(Accepts<NewKey>(2, isUpgraded: true));
-        Assert.Contains(hosts[0].Log.Lines, static line => line.Text.Contains("Upgrade Mosaik on all members first", StringComparison.Ordinal));
-        Assert.True(Accepts<OldKey>(1, isUpgraded: true));
-        Assert.True(Accepts<NewKey>(2, isUpgraded: true));
-        Assert.False(Accepts<OldKey>(1, isUpgraded: false));
-
-        bool Accepts<T>(int peer, bool isUpgraded) => guard.CheckCompatibility(
-            context.Discovery.Catalog.GetSigned(hosts[peer].Node.Local.Id)!,
-            new BondExtension(0, null, null) { Layouts = new(Of<T>(), LocalProgress.HasEntries, 3) { KeysMayGrow = isUpgraded } },
-            guard.CreateClaim(LocalProgress.HasEntries, 3));
     });
 
     [Fact]

@@ -388,7 +388,7 @@ public sealed partial class MigrationTests : IDisposable
         var options = one with { Migration = TableMigration.From<int, int, KeyValuePair<string, string>>("old", static row => [new($"{row.Key}", "v")], _ => one) };
 
         await RefusedAsync(host, host.Node.Collections.Map<string, string>("map", options), "the conversion has failed");
-        Assert.Equal(1, old.SharedInstance.Group.When.Status.Current.Core.ActiveLevel);
+        Assert.False(old.SharedInstance.Group.IsSealed);
         var table = host.Node.Collections.Table<string, string>("table", options);
         await World.WithinAsync(table.When.Online().WaitAsync(), 30);
 

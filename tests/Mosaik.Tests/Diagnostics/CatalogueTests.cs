@@ -27,7 +27,6 @@ public sealed class CatalogueTests : IDisposable
         using var factory = new OneMeter();
         var made = new SortedDictionary<string, string>(StringComparer.Ordinal);
         var labels = new SortedDictionary<string, string>(StringComparer.Ordinal);
-        var sums = new Dictionary<string, long>();
         using var listener = new MeterListener
         {
             InstrumentPublished = (instrument, self) =>
@@ -38,8 +37,7 @@ public sealed class CatalogueTests : IDisposable
                 self.EnableMeasurementEvents(instrument);
             },
         };
-        listener.SetMeasurementEventCallback<long>((instrument, value, tags, _) =>
-            (labels[instrument.Name], sums[instrument.Name]) = (LabelsOf(tags), sums.GetValueOrDefault(instrument.Name) + value));
+        listener.SetMeasurementEventCallback<long>((instrument, _, tags, _) => labels[instrument.Name] = LabelsOf(tags));
         listener.SetMeasurementEventCallback<double>((instrument, _, tags, _) => labels[instrument.Name] = LabelsOf(tags));
         listener.Start();
 
@@ -76,14 +74,6 @@ public sealed class CatalogueTests : IDisposable
 
         var listed = MetricTable.Read();
         Assert.True(listed.Remove("mosaik.signalr.unconfirmed")); // another package records it, which HubFailureTests checks
-        var renamed = Regex.Matches(File.ReadAllText(Repository.PathOf("docs", "reference", "former-names.md")), @"\| `(mosaik\.\S+)` \| `(mosaik\.\S+)` \|");
-        Assert.NotEmpty(renamed);
-        foreach (var (current, former) in renamed.Select(static m => (m.Groups[1].Value, m.Groups[2].Value)))
-        {
-            listed.Add(former, listed[current]);
-            Assert.Equal(sums.GetValueOrDefault(current), sums.GetValueOrDefault(former));
-        }
-
         Assert.Equal(made.Select(static m => $"{m.Key}: {m.Value}"), listed.Select(static m => $"{m.Key}: {m.Value.Kind}"));
         Assert.True(labels.Count > 25, $"only {labels.Count} were recorded");
         Assert.Equal(

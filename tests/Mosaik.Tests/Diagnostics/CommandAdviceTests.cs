@@ -20,6 +20,14 @@ public sealed class CommandAdviceTests
         Assert.Equal(expected ?? text, new CommandAdvice(["--network shop"], "Note.").Complete(text));
 
     [Theory]
+    [InlineData("mail", "mail --network shop"), InlineData("Ann's mail", "\"Ann's mail\" --network shop"), InlineData("$mail", "'$mail' --network shop")]
+    [InlineData("Ann's $mail", "'Ann'\"'\"'s $mail' --network shop"), InlineData("-n", "--network shop -- \"-n\""), InlineData("--network", "--network shop -- \"--network\"")]
+    [InlineData("a --network -- b", "\"a --network -- b\" --network shop"), InlineData("'mosaik top'", "\"'mosaik top'\" --network shop"), InlineData("", "\"\" --network shop")]
+    public void A_quoted_name_survives_the_completion(string name, string expected) => Assert.Equal(
+        $"Run 'mosaik jobs dead {expected}', or ask 'ops'.",
+        new CommandAdvice(["--network shop"]).Complete($"Run 'mosaik jobs dead {CommandAdvice.FormatArguments(name)}', or ask 'ops'."));
+
+    [Theory]
     [InlineData("shop", true), InlineData("Ann's $shop", false)]
     public void The_warning_about_a_lost_quorum_names_the_network_and_a_peer(string network, bool isPlain)
     {

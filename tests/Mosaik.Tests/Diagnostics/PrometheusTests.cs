@@ -43,15 +43,14 @@ public sealed partial class PrometheusTests
         Assert.Equal("text/plain; version=0.0.4; charset=utf-8", answer.Content.Headers.ContentType!.ToString());
         var text = await answer.Content.ReadAsStringAsync(Cancel);
 
-        var known = MetricTable.Read().Keys.SelectMany(static name => new[] { name, FormerNames.Find(name) ?? name })
-            .Select(static name => name.Replace('.', '_')).ToHashSet();
+        var known = MetricTable.Read().Keys.Select(static name => name.Replace('.', '_')).ToHashSet();
         var lines = text.TrimEnd('\n').Split('\n');
         Assert.All(lines, line => Assert.Matches(Line(), line));
         var samples = lines.Where(static l => l[0] != '#').ToArray();
         Assert.All(samples, line => Assert.Contains(line.Split('{')[0], known));
         Assert.All(samples, line => Assert.Contains($"network=\"{node.NetworkId:S}\"", line, StringComparison.Ordinal));
         Assert.Contains($"mosaik_groups_active{{network=\"{node.NetworkId:S}\"}} 1", samples);
-        Assert.Contains($"mosaik_groups_raft_committee_voters{{network=\"{node.NetworkId:S}\",group=\"{group.Id:S}\",name=\"{group.Id.Name}\"}} 1", samples);
+        Assert.Contains($"mosaik_groups_raft_voters{{network=\"{node.NetworkId:S}\",group=\"{group.Id:S}\",name=\"{group.Id.Name}\"}} 1", samples);
         Assert.Contains("# TYPE mosaik_groups_active gauge", lines);
         Assert.Contains("# TYPE mosaik_groups_raft_elections counter", lines);
     }
@@ -76,7 +75,7 @@ public sealed partial class PrometheusTests
             },
         };
         listener.Start();
-        Assert.Contains("mosaik_groups_raft_reverts", counters);
+        Assert.Contains("mosaik_groups_raft_rollbacks", counters);
         Assert.All(counters, name => Assert.Contains($"\n{name}{{", text, StringComparison.Ordinal));
         Assert.Contains($"mosaik_discovery_catalog_size{{network=\"{node.NetworkId:S}\"}} 0", text, StringComparison.Ordinal);
     }

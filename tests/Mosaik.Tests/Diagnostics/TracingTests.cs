@@ -32,7 +32,7 @@ public sealed class TracingTests : IDisposable
                 // Worlds of other tests are traced too while this one runs.
                 lock (_ended)
                 {
-                    if ((string?)span.GetTagItem("mosaik.network") == network || span.OperationName == "commit")
+                    if ((string?)span.GetTagItem("mosaik.network") == network || span.OperationName is "commit" or "call traced")
                         _ended.Add(span);
                 }
             },
@@ -45,6 +45,17 @@ public sealed class TracingTests : IDisposable
         _listener.Dispose();
         _world.Dispose();
     }
+
+    [Fact]
+    public void The_span_of_a_function_has_the_stable_rpc_attributes() => _world.Run(async () =>
+    {
+        var (node, echo) = (await _world.StartAsync(), new Mosaik.Functions.FunctionDefinition<int, int>("traced"));
+        node.Functions.Serve(echo, static (number, _) => number);
+        await node.Functions.Caller(echo).CallAsync(1);
+
+        var call = Assert.Single(Ended("call traced"));
+        Assert.Equal(("mosaik", "traced"), (call.GetTagItem("rpc.system.name"), call.GetTagItem("rpc.method")));
+    });
 
     [Fact]
     public void A_command_is_followed_from_the_caller_to_all_members() => _world.Run(async () =>

@@ -13,7 +13,7 @@ public sealed class BondHandshakeTests
     private static readonly NetworkId NetworkOf33 = NetworkId.FromRaw(Repeat(0x33));
     private static readonly GroupId GroupOf44 = GroupId.FromRaw(Repeat(0x44));
     private static readonly UniqueId ProofOf55 = UniqueId.FromRaw(Repeat(0x55));
-    private static readonly BondExtension Available = new(BondExtension.TrailingTlvs, null, Incarnation.FromRaw(Repeat(0xa1, 16)));
+    private static readonly BondExtension Available = new(Capabilities: 1, null, Incarnation.FromRaw(Repeat(0xa1, 16)));
 
     public static TheoryData<string> Extensions => ["ext-available", "ext-majority-voter", "ext-majority-learner", "ext-strict-voter"];
 

@@ -243,5 +243,5 @@ public sealed class BondTests : IDisposable
     });
 
     private static BondExtension ExtensionOf(byte value) =>
-        new(BondExtension.TrailingTlvs, null, Incarnation.FromRaw(Enumerable.Repeat(value, Incarnation.Length).ToArray()));
+        new(BondExtension.Baseline, null, Incarnation.FromRaw(Enumerable.Repeat(value, Incarnation.Length).ToArray()));
 }

@@ -152,11 +152,11 @@ public sealed class ChangedCommandTests : IDisposable
     public void A_truncated_layout_claim_decodes_as_null()
     {
         var layout = new PostcardDatumCodec<NewCommand>().Layout;
-        var claim = new LayoutClaim(layout, LocalProgress.HasEntries, 300) { Result = layout, KeysMayGrow = true };
+        var claim = new LayoutClaim(layout, LocalProgress.HasEntries, 300) { Result = layout };
         var bytes = claim.Encode();
         Assert.Equal(claim, LayoutClaim.Decode([.. bytes, 1, 2, 3]));
-        Assert.Equal(claim with { KeysMayGrow = false }, LayoutClaim.Decode(bytes.AsSpan(..^1))); // as earlier versions send it
-        Assert.All(Enumerable.Range(0, bytes.Length - 1), length => Assert.Null(LayoutClaim.Decode(bytes.AsSpan(0, length))));
+        Assert.Equal(1, bytes[^1]); // release 0.3 refuses grown keys while a member lacks this flag
+        Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Null(LayoutClaim.Decode(bytes.AsSpan(0, length))));
     }
 
     private async Task<Group<TCommand, Unit, int>[]> RestartAsync<TCommand>(Host[] hosts)

@@ -45,7 +45,7 @@ public sealed class GroupMetricsTests : IDisposable
         Assert.Equal(2, _sums["raft.leader.changes"]);
         Assert.Equal(1, _last["raft.committed"]);
         Assert.True(_sums["bonds.messages.sent"] > 0 && _sums["bonds.bytes.received"] > 0);
-        await _world.UntilAsync(() => _last["raft.committee.size"] == 2 && _last["raft.committee.voters"] == 2, 2, "the committee of two");
+        await _world.UntilAsync(() => _last["raft.members"] == 2 && _last["raft.voters"] == 2, 2, "two voters");
         await groups[1].DisposeAsync();
         Assert.Equal(1, _sums["active"]);
         await groups[0].DisposeAsync();

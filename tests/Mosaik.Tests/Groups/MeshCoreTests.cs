@@ -96,7 +96,7 @@ public sealed class MeshCoreTests
     }
 
     [Fact]
-    public void An_earlier_release_is_not_listed_and_gets_no_list()
+    public void A_member_without_a_release_hash_is_not_listed_and_gets_no_list()
     {
         var earlier = Connect(5, release: null);
         _mesh.Update(Term.One, isLeader: true, leader: null, isInSync: true, isCatchingUp: false);

@@ -69,6 +69,18 @@ internal sealed class RawBondPeer
         return (await _world.WithinAsync(connection.WaitClosedAsync(), seconds)).RemoteCode;
     }
 
+    /// <summary>Answers a node's handshake, and returns the code with which the node closes the connection.</summary>
+    public async Task<CloseCode?> AnswerAsync(GroupId group, BondExtension extension)
+    {
+        _peer.Transport.SetAcceptedAlpn([WireProtocol.Groups.Alpn]);
+        var connection = await _peer.Transport.AcceptAsync();
+        var stream = await connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional);
+        await RawPeer.ReadFrameAsync(stream);
+        var proof = BondProof.Compute(GroupWorld.Key, ExporterOf(connection, group), Id);
+        await stream.WriteAsync(RawPeer.Frame(BondHandshake.EncodeResponse(proof, [], extension)));
+        return (await _world.WithinAsync(connection.WaitClosedAsync(), 1)).RemoteCode;
+    }
+
     /// <summary>Performs the bond handshake and returns the node's response.</summary>
     public async Task<(ITransportConnection Connection, ITransportStream Stream, BondHandshake.HandshakeBody End)> BondAsync(
         Network node, GroupId group, BondExtension? extension = null)

@@ -23,7 +23,7 @@ public sealed class BacklogTests : IDisposable
 
     [Theory]
     [InlineData(0, 0), InlineData(200, 10)]
-    public void A_job_that_is_canceled_after_its_commit_never_runs_and_needs_no_new_feature_level(int fillerCount, int pause) => Run(100_000, async () =>
+    public void A_job_that_is_canceled_after_its_commit_never_runs(int fillerCount, int pause) => Run(100_000, async () =>
     {
         await CommitAsync(fillerCount, Filler);
         await Task.WhenAll(Enumerable.Range(0, 20).Select(async i =>
@@ -37,7 +37,6 @@ public sealed class BacklogTests : IDisposable
         Process(_queues[0]);
         await WaitAsync(60);
         Assert.Equal(Enumerable.Repeat(Filler, fillerCount), _handled);
-        Assert.True(_queues[0].When.Status.Current.Core.ActiveLevel == 2);
     });
 
     [Theory]
@@ -45,7 +44,7 @@ public sealed class BacklogTests : IDisposable
     public void A_job_in_the_outbox_has_a_status_and_can_be_awaited(int maxSearchedRows) => Run(10_000, async () =>
     {
         foreach (var queue in _queues)
-            Assert.Single(NodeOutboxes.Of(queue.Driver.Context).GetLanes(queue.Driver, isJobUnknown: true)).MaxSearchedRows = maxSearchedRows;
+            Assert.Single(NodeOutboxes.Of(queue.Driver.Context).GetLanes(queue.Driver)).MaxSearchedRows = maxSearchedRows;
         await CommitAsync(20, Filler);
         await CommitAsync(1, "first", new() { Id = "a" });
         await CommitAsync(1, "old", new() { Id = "b" });
@@ -80,7 +79,6 @@ public sealed class BacklogTests : IDisposable
         await WaitAsync(30);
         Assert.Equal(Enumerable.Repeat("", 300).Append("new"), _handled);
         Assert.Null(await queue.GetStatusAsync("unknown"));
-        Assert.True(queue.When.Status.Current.Core.ActiveLevel == 3);
     });
 
     [Fact]
@@ -190,7 +188,6 @@ public sealed class BacklogTests : IDisposable
     [Fact]
     public void A_lagging_replica_cancels_the_first_job_of_an_outbox() => Run(10_000, async () =>
     {
-        await _queues[0].ResumeAsync(); // activates level 2
         var lagging = Enumerable.Range(0, 3).First(i => !_tables[i].SharedInstance.Group.IsLeader && !_queues[i].Driver.Group.IsLeader);
         var writer = (lagging + 1) % 3;
         _world.Isolate(_nodes[lagging]);

@@ -14,7 +14,7 @@ public sealed partial class QueueClientTests
     [Fact]
     public void A_refused_activation_fails_only_the_calls_of_a_client_that_need_it() => _world.Run(async () =>
     {
-        await StartMembersAsync();
+        await StartMembersAsync(node: new() { Policy = new() { SkipsBaselineLevels = true } });
         var (node, client) = await StartClientAsync();
         await client.EnqueueAsync("before");
         await _queues[0].When.RosterComplete();
@@ -54,7 +54,7 @@ public sealed partial class QueueClientTests
         var store = Directory.CreateTempSubdirectory();
         try
         {
-            await StartMembersAsync(node: new() { Backup = new Uri(store.FullName).AbsoluteUri });
+            await StartMembersAsync(node: new() { Backup = new Uri(store.FullName).AbsoluteUri, Policy = new() { SkipsBaselineLevels = true } });
             var (_, client) = await StartClientAsync();
             await client.EnqueueAsync("kept");
             await PassAsync(10);

@@ -42,7 +42,7 @@ public sealed partial class QueueClientTests : IDisposable
         Assert.Empty(node.Groups.Drivers);
         Assert.True(client.When.Online().IsMet && node.CheckReadiness().IsReady);
         Assert.True(await node.Jobs.WorkQueue<string>("jobs").EnqueueAsync("two"));
-        Assert.Equal(1, _queues[0].Driver.Read(static replica => replica.FeatureLevel)); // a rollback stays possible
+        Assert.Equal(2, _queues[0].Driver.Read(static replica => replica.FeatureLevel));
 
         int CountInboundConnections() => _members.Sum(static member => member.Local.Router.ActiveConnectionCount);
     });
@@ -234,18 +234,11 @@ public sealed partial class QueueClientTests : IDisposable
     });
 
     [Fact]
-    public void Members_that_do_not_serve_clients_are_reported_at_once_and_skipped_during_an_update() => _world.Run(async () =>
+    public void Members_that_reject_the_protocol_are_skipped() => _world.Run(async () =>
     {
         await StartMembersAsync();
         _members[1..].ForEach(static member => member.Local.Router.Remove(WireProtocol.QueueClients));
         Assert.True(await (await StartClientAsync()).Queue.EnqueueAsync("job"));
-
-        _members[0].Local.Router.Remove(WireProtocol.QueueClients);
-        var (_, client) = await StartClientAsync();
-        await Assert.ThrowsAnyAsync<GroupOfflineException>(() => client.When.Online().WaitAsync().AsTask());
-        var error = await FailsAtOnceAsync<GroupOfflineException>(client);
-        Assert.Equal((OfflineReason.UpgradePending, OfflineOutcome.NotSubmitted), (error.Reason, error.Outcome));
-        Assert.Contains("GroupRole.Learner", error.Message, StringComparison.Ordinal);
     });
 
     [Fact]

@@ -3,13 +3,13 @@ using Mosaik.Jobs;
 
 namespace Mosaik.Tests.Jobs;
 
-// How bytes, slots and leases are counted. Apart from the retention time, these rules must hold at feature level 1.
+// How bytes, slots and leases are counted. Apart from the retention time, these rules must hold at feature level 1 too.
 public sealed partial class WorkQueueTests
 {
-    [Fact]
-    public void A_full_queue_drains_although_its_handlers_enqueue_behind_a_waiting_publisher() => _world.Run(async () =>
+    [Theory, InlineData(1), InlineData(3)]
+    public void A_full_queue_drains_although_its_handlers_enqueue_behind_a_waiting_publisher(int level) => _world.Run(async () =>
     {
-        var queue = (await OpenAsync(1, new() { MaxBytes = 4096 }))[0];
+        var queue = (await OpenAsync(1, new() { MaxBytes = 4096 }, startsAtLevelOne: level == 1))[0];
         var published = Task.WhenAll(Enumerable.Range(0, 100).Select(_ => queue.EnqueueAsync("order").AsTask()));
         await PassAsync(1);
         var seen = Collect(queue, new() { Concurrency = 32 }, (job, stop) => job.Value == "order" ? queue.EnqueueAsync("email", null, stop).AsTask() : Task.CompletedTask);
@@ -17,7 +17,7 @@ public sealed partial class WorkQueueTests
         await PassAsync(1);
 
         Assert.Equal(200, seen.Count);
-        AssertLevel(1, queue);
+        AssertLevel(level, queue);
     });
 
     [Theory]
@@ -25,7 +25,7 @@ public sealed partial class WorkQueueTests
     [InlineData(true)]
     public void Errors_take_at_most_a_quarter_of_the_queue_and_dead_letters_can_expire(bool expires) => _world.Run(async () =>
     {
-        var queues = await OpenAsync(3, new() { MaxBytes = 128 * 1024 });
+        var queues = await OpenAsync(3, new() { MaxBytes = 128 * 1024 }, startsAtLevelOne: true);
         await Task.WhenAll(Enumerable.Range(0, 300).Select(_ => queues[0].EnqueueAsync("job").AsTask()));
         var bytes = queues[0].GetStatistics().Bytes;
         var options = new WorkerOptions { Concurrency = 32, DeadLetterRetention = expires ? TimeSpan.FromSeconds(20) : null };
@@ -68,10 +68,10 @@ public sealed partial class WorkQueueTests
         Assert.Equal((1, 1), (first.Count, second.Count));
     });
 
-    [Fact]
-    public void Idle_workers_write_once_a_minute_and_a_crashed_idle_worker_delays_no_job() => _world.Run(async () =>
+    [Theory, InlineData(1), InlineData(3)]
+    public void Idle_workers_write_once_a_minute_and_a_crashed_idle_worker_delays_no_job(int level) => _world.Run(async () =>
     {
-        var queues = await OpenAsync(3);
+        var queues = await OpenAsync(3, startsAtLevelOne: level == 1);
         var leader = queues.FindIndex(static queue => queue.When.IsLeader().IsMet);
         var seen = Collect(queues[(leader + 1) % 3]);
         Collect(queues[(leader + 2) % 3]);
@@ -84,7 +84,7 @@ public sealed partial class WorkQueueTests
         await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => queues[leader].EnqueueAsync("job").AsTask()));
         await PassAsync(0.2);
         Assert.Equal(4, seen.Count);
-        AssertLevel(1, queues[leader]);
+        AssertLevel(level, queues[leader]);
 
         ulong CountCommands() => queues[leader].Driver.Read(static table => table.Sessions.CreateCommandNumber(0, 0).After);
     });

@@ -13,7 +13,7 @@ public sealed partial class WorkQueueTests
     [Fact]
     public void The_status_follows_a_job_and_only_the_first_query_activates_the_level() => _world.Run(async () =>
     {
-        var queues = await OpenAsync(3);
+        var queues = await OpenAsync(3, startsAtLevelOne: true);
         Collect(queues[1], handler: static (job, _) => job.Attempt == 1 ? throw new IOException("refused") : Task.CompletedTask);
         await queues[0].EnqueueAsync("job", new() { Id = "id", Delay = TimeSpan.FromSeconds(-1) });
         await PassAsync(0.3);
@@ -34,7 +34,7 @@ public sealed partial class WorkQueueTests
     [Fact]
     public void A_refused_activation_fails_only_the_calls_that_need_it() => _world.Run(async () =>
     {
-        var queues = await OpenAsync(3);
+        var queues = await OpenAsync(3, startsAtLevelOne: true);
         await queues[0].When.RosterComplete();
         var leader = queues.FindIndex(static queue => queue.When.IsLeader().IsMet);
         _world.Isolate(_nodes[leader]);
@@ -53,7 +53,7 @@ public sealed partial class WorkQueueTests
     [Fact]
     public void Jobs_with_headers_keep_their_order_while_the_level_is_activated() => _world.Run(async () =>
     {
-        var queue = (await OpenAsync(3))[0];
+        var queue = (await OpenAsync(3, startsAtLevelOne: true))[0];
         var headers = new Dictionary<string, string> { ["tenant"] = "7", ["user"] = "" };
         await Task.WhenAll(Enumerable.Range(0, 6).Select(i => queue.EnqueueAsync($"{i}", new() { Key = "key", Headers = i % 2 == 0 ? headers : null }).AsTask()));
 

@@ -211,10 +211,10 @@ public sealed partial class WorkQueueTests : IDisposable
 
     private Task PassAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
 
-    private async Task<List<WorkQueue<string>>> OpenAsync(int replicas, WorkQueueOptions? options = null)
+    private async Task<List<WorkQueue<string>>> OpenAsync(int replicas, WorkQueueOptions? options = null, bool startsAtLevelOne = false)
     {
         for (var i = 0; i < replicas; i++)
-            _nodes.Add(await _world.StartAsync("jobs", new() { Replicas = replicas }));
+            _nodes.Add(await _world.StartAsync("jobs", new() { Replicas = replicas, Policy = new() { SkipsBaselineLevels = startsAtLevelOne } }));
         var queues = _nodes.ConvertAll(node => node.Jobs.WorkQueue<string>("jobs", options));
         foreach (var queue in queues)
             await queue.When.Online();

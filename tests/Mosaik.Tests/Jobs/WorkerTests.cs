@@ -130,7 +130,6 @@ public sealed class WorkerTests : IDisposable
         var (creator, queue) = (queues.FindIndex(static one => one.When.IsLeader().IsMet), queues.First(static one => !one.When.IsLeader().IsMet));
         _ = ProcessAsync(queue);
         Assert.False(await queue.PauseScheduleAsync("tenant/7"));
-        Assert.Equal(1, queue.Driver.Read(static table => table.FeatureLevel));
         await queues[creator].SetScheduleAsync("tenant/7", "*/20 * * * * *", "mail", options: new() { Headers = new Dictionary<string, string> { ["tenant"] = "7" } });
         _world.Crash(_nodes[creator]);
         await PassAsync(40);

@@ -74,8 +74,11 @@ public sealed class ClusterPlanTests
         Assert.Null(ClusterRequest.Decode(request.AsSpan(..^1)));
         foreach (var bytes in Mutator.Mutate(request, 5000, seed: 1))
             Assert.InRange(ClusterRequest.Decode(bytes)?.Encode().Length ?? 0, 0, ClusterRequest.MaxBytes);
+        var decode = new ClusterRequest("shop", ClusterOperation.Decode, "carts", default, default, []) { TableId = ulong.MaxValue };
+        Assert.Equal(ulong.MaxValue, ClusterRequest.Decode(decode.Encode())?.TableId);
         ClusterReply[] replies =
         [
+            new ClusterReply.Decoded([null, "no"]),
             new ClusterReply.End("no"), new ClusterReply.ExportHeader("map of u8, u8", "AA==", 2), new ClusterReply.Batch([new([[1], [2, 3]], 4)]),
             new ClusterReply.Member(Fenced with { Name = "carts", KeyFingerprint = Green.Id, DisconnectedVoters = [new GroupMember(A.Node, default)] }),
         ];

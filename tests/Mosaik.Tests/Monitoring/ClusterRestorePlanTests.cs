@@ -13,11 +13,10 @@ public sealed class ClusterRestorePlanTests
     private static readonly GroupHistory Plain = new(UniqueId.From("blue"), UniqueId.From("blue"), 1, 1), Held = Plain.WithHold(new(HoldState.Restored, 7, 5));
 
     [Fact]
-    public void The_barrier_needs_several_groups_and_no_member_of_an_earlier_release()
+    public void The_barrier_needs_several_groups()
     {
         Assert.True(Plan(Time, Report("a", Plain), Report("b", Plain)).HasBarrier);
         Assert.False(Plan(Time, Report("a", Plain)).HasBarrier);
-        Assert.True(Plan(Time, Report("a", Plain), Report("b", Plain) with { Flags = Leader }) is { RestoreId: 0, Refusal: null });
     }
 
     [Fact]
@@ -59,9 +58,9 @@ public sealed class ClusterRestorePlanTests
     }
 
     [Fact]
-    public void A_plan_of_an_earlier_release_is_read()
+    public void A_plan_is_read_only_with_its_sizes()
     {
-        Assert.Equal(new ClusterReply.RestorePlan(5, null), ClusterReply.Decode([4, 5, 0]));
+        Assert.Null(ClusterReply.Decode([4, 5, 0]));
         var plan = new ClusterReply.RestorePlan(5, null) { Note = "note", LastIndex = new(3), Size = new(1, 2, 3, 4), DiscardsOutboxJobs = true };
         Assert.Equal(plan, ClusterReply.Decode(plan.Encode()));
     }

@@ -52,22 +52,21 @@ public sealed class DrillTests
     };
 
     [Fact]
-    public void The_JSON_status_has_the_current_and_the_former_names()
+    public void The_JSON_status_has_the_documented_fields()
     {
         var overview = Silent(OutageReason.PortClosed, 3);
         var nodes = overview.Nodes.Concat(Enum.GetValues<NodeState>().Select(static state => Node(1) with { State = state, CpuPercent = 5 }));
         var root = JsonElement.Parse(OverviewJson.Format(overview with { Health = HealthAnalyzer.Analyze(overview), Nodes = [.. nodes] }));
-        AssertAliases(root, ("summary", "sentence"));
-        AssertAliases(root.GetProperty("problems")[0], ("summary", "what"), ("cause", "why"), ("impact", "means"), ("fix", "cure"));
-        AssertAliases(root.GetProperty("nodes")[2], ("unresponsiveSince", "silentSince"), ("reason", "why"));
-        AssertAliases(root.GetProperty("nodes")[3], ("cpuPercent", "processorPercent"));
-        AssertAliases(root.GetProperty("groups")[0], ("quorum", "votersNeeded"));
+        Assert.Equal("network health summary problems notices quotas versions nodes streams functions groups collections", Fields(root));
+        Assert.Equal("health summary since cause impact fix code", Fields(root.GetProperty("problems")[0]));
+        Assert.Equal("id label reachability unresponsiveSince reason address uptimeSeconds tags tagLabels", Fields(root.GetProperty("nodes")[2]));
+        Assert.Equal("id label reachability address uptimeSeconds cpuPercent tags tagLabels", Fields(root.GetProperty("nodes")[3]));
+        Assert.Equal("id label name leader committed voters votersPresent quorum members", Fields(root.GetProperty("groups")[0]));
         Assert.Equal(
-            ["unknown unknown", "up up", "upWithoutStatus mute", "unreachableFromWatcher unseen", "unresponsive silent"],
-            root.GetProperty("nodes").EnumerateArray().Skip(3).Select(static node => $"{node.GetProperty("reachability")} {node.GetProperty("state")}"));
+            ["unknown", "up", "upWithoutStatus", "unreachableFromWatcher", "unresponsive"],
+            root.GetProperty("nodes").EnumerateArray().Skip(3).Select(static node => $"{node.GetProperty("reachability")}"));
 
-        static void AssertAliases(JsonElement item, params (string Current, string Former)[] names) =>
-            Assert.All(names, name => Assert.Equal(item.GetProperty(name.Former).GetRawText(), item.GetProperty(name.Current).GetRawText()));
+        static string Fields(JsonElement item) => string.Join(' ', item.EnumerateObject().Select(static field => field.Name));
     }
 
     [Fact]
@@ -119,6 +118,7 @@ public sealed class DrillTests
     [Theory]
     [InlineData(nameof(ContactFaultKind.OtherLayout), "10.0.0.9:7001 cannot join the network.", "0.9.1", "either 0.3 or 0.4")]
     [InlineData(nameof(ContactFaultKind.UnreadableVersion), "A node of version 0.9.1 cannot join the network.", "10.0.0.9:7001", "Upgrade")]
+    [InlineData(nameof(ContactFaultKind.UnsupportedRelease), "10.0.0.9:7001 cannot join the network.", "before 0.3", "Roll the cluster to 0.3")]
     public void An_incompatible_version(string kind, string sentence, string why, string fix)
     {
         var fault = new ContactFault(Enum.Parse<ContactFaultKind>(kind), "10.0.0.9:7001") { Detail = "0.9.1" };

@@ -99,8 +99,6 @@ public sealed class HealthAnalyzerTests
     [InlineData(nameof(NodeEventKind.TimeAhead), 'd', 60, 1, "The agreed time of 'carts' is in the future.")]
     [InlineData(nameof(NodeEventKind.ClocksDiffer), 'd', 60, 1, "The network is healthy.")]
     [InlineData(nameof(NodeEventKind.OtherNetwork), 'x', 200, 1, "The network is healthy.")]
-    [InlineData(nameof(NodeEventKind.IdentityShared), 'd', 900, 1, "d and the process at 10.0.0.9:7001 have the same identity.")]
-    [InlineData(nameof(NodeEventKind.IdentityShared), 'd', 4000, 1, "The network is healthy.")]
     [InlineData(nameof(NodeEventKind.GroupEnded), 'd', 900, 1, "'carts' has stopped on d: its state machine threw an exception.")]
     [InlineData(nameof(NodeEventKind.GroupEnded), 'c', 900, 1, "The network is healthy.")]
     [InlineData(nameof(NodeEventKind.Undecodable), 'd', 100, 2, "b cannot deserialize messages of 'carts'.")]

@@ -53,7 +53,7 @@ public sealed class PageFeedTests
                     Assert.Equal(Canonical(Parse(new DashboardFeed([]).CreateNextMessage(overview))), Canonical(document));
             }
 
-            Assert.Equal("sensor-lon-1 does not answer.", (string?)document["sentence"]);
+            Assert.Equal("sensor-lon-1 does not answer.", (string?)document["summary"]);
             Assert.DoesNotContain(messages.Skip(1), message => message.Contains(shop["orders-1"].Local.Id.ToString(), StringComparison.Ordinal));
             TestContext.Current.TestOutputHelper?.WriteLine($"first {messages[0].Length}, average {messages.Average(static m => m.Length):0}, largest later {messages.Skip(1).Max(static m => m.Length)}");
             Assert.InRange(messages.Average(static message => message.Length), 1, 100 * Nodes);

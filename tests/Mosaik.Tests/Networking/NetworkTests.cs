@@ -92,14 +92,6 @@ public sealed class NetworkTests : IDisposable
     }
 
     [Fact]
-    public void The_former_name_of_SharesStatus_forwards_to_it()
-    {
-        Assert.True(new NetworkOptions().SharesFigures);
-        Assert.False(new NetworkOptions { SharesFigures = false }.SharesStatus);
-        Assert.False(new NetworkOptions { SharesStatus = false }.SharesFigures);
-    }
-
-    [Fact]
     public async Task A_missing_network_id_is_refused()
     {
         var error = await Assert.ThrowsAsync<MosaikConfigurationException>(async () => await Network.StartAsync(default));

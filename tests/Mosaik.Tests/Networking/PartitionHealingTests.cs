@@ -172,7 +172,7 @@ public sealed class PartitionHealingTests
 
         var reportedAt = double.MinValue;
         var timing = new PollTiming(Interval: TimeSpan.FromSeconds(0.5), ReconnectInterval: TimeSpan.FromSeconds(0.5), Timeout: TimeSpan.FromSeconds(3));
-        new StatusPoller(node.Local, nodes[next].Local.Id, timing, static () => new StatusRequest(StatusDepth.Name), _ => (reportedAt = cluster.Now) >= 0)
+        new StatusPoller(node.Local, nodes[next].Local.Id, timing, static () => new StatusRequest(StatusDepth.Name), _ => reportedAt = cluster.Now)
             .Start();
         yield return new("status poll", since => Task.FromResult(reportedAt >= since));
     }

@@ -149,7 +149,7 @@ public sealed class EndpointAddressTests
     [InlineData("ID@0.0.0.0:1,10.0.0.1:1", "ID@0.0.0.0:1,10.0.0.1:1")]
     public async Task Parsing_normalizes_case_spaces_and_urls(string text, string meant)
     {
-        var id = SecretKey.FromSecret("meant").PeerId.ToString();
+        var id = SecretKey.FromText("meant").PeerId.ToString();
         (text, meant) = (text.Replace("ID", id.ToUpperInvariant(), StringComparison.Ordinal), meant.Replace("ID", id, StringComparison.Ordinal));
         Assert.Equal(meant, EndpointAddress.Parse(text).ToString());
         Assert.Equal(meant, (await EndpointAddress.ResolveAsync(text)).ToString());

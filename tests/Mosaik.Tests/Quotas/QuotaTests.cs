@@ -75,7 +75,6 @@ public sealed class QuotaTests : IDisposable
         var problem = Assert.Single((await watcher.WaitUntilSettledAsync(TimeSpan.FromSeconds(30), default)).Health.Problems);
         Assert.Equal("The memory quota of node-2MiB is full or nearly full.", problem.Summary);
         Assert.Contains("Its largest group is 'rows'", problem.Cause, StringComparison.Ordinal);
-        Assert.DoesNotContain("older releases", problem.Impact, StringComparison.Ordinal);
         await RemoveAsync(tables[0], 20);
         await WaitAsync(2);
         await tables[0].SetAsync(0, Value);

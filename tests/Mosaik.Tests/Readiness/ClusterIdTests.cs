@@ -191,6 +191,9 @@ public sealed class ClusterIdTests : IDisposable
         Assert.Equal(ids[..ClusterCore.MaxIds], DefinitionCodec.DecodeClusterIds(bytes));
         Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Empty(DefinitionCodec.DecodeClusterIds(bytes.AsSpan(0, length))));
 
+        var single = DefinitionCodec.Encode([], ids[..1]);
+        Assert.Empty(DefinitionCodec.DecodeClusterIds([(byte)(single[0] - 1), .. single[1..^1]])); // a record without its flag
+
         var core = new ClusterCore(ids[^1]);
         core.MergePeerIds([[.. ids]]);
         Assert.Equal([.. ids[..(ClusterCore.MaxIds - 1)], ids[^1]], core.Ids);
@@ -215,10 +218,8 @@ public sealed class ClusterIdTests : IDisposable
         Assert.Equal(ids[..2], core.Ids);
         core.MergePeerIds([Announce(ids[..3], isConfigured: true)]);
         Assert.Equal(ids[..3], core.Ids);
-        core.MergePeerIds([Announce(ids, isConfigured: null)]);
-        Assert.Equal(ids, core.Ids);
 
-        static AnnouncedIds Announce(Guid[] ids, bool? isConfigured) => DefinitionCodec.DecodeClusterIds(DefinitionCodec.Encode([], ids, isConfigured: isConfigured));
+        static AnnouncedIds Announce(Guid[] ids, bool isConfigured) => DefinitionCodec.DecodeClusterIds(DefinitionCodec.Encode([], ids, isConfigured: isConfigured));
     }
 
     /// <summary>Runs the first deployment, and configures later pods with its id.</summary>

@@ -27,7 +27,7 @@ public sealed class JournalTests : IDisposable
         {
             Assert.True(fresh.IsEmpty);
             var batch = new JournalBatch();
-            batch.Lineage(lineage, hasHadLegacyPeer: true);
+            batch.Lineage(lineage, hasHadRustPeer: true);
             Append(batch, 1, 5);
             files.Write(batch, new Term(3), vote, new LogIndex(2));
             batch.Clear();
@@ -40,7 +40,7 @@ public sealed class JournalTests : IDisposable
         using var again = Open(log, out var restored);
 
         Assert.Equal((new Term(4), null, new LogIndex(3)), (restored.HardState.Term, restored.HardState.Vote, restored.HardState.CommitIndex));
-        Assert.Equal((lineage, true), (restored.HardState.Lineage, restored.HardState.HasHadLegacyPeer));
+        Assert.Equal((lineage, true), (restored.HardState.Lineage, restored.HardState.HasHadRustPeer));
         Assert.Equal([1, 2, 3, 4, 5, 6], log.GetRange(log.Available).Select(e => (int)e.Bytes.Span[0]));
     }
 

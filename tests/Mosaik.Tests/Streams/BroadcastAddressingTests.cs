@@ -34,25 +34,6 @@ public sealed class BroadcastAddressingTests : IDisposable
         Assert.Equal([1, 3, 4, 5], all[2].Received);
     });
 
-    [Fact]
-    public void A_listener_of_an_earlier_release_receives_every_number() => _world.Run(async () =>
-    {
-        var (all, other) = (await StartMembersAsync(1), SecretKey.FromText("other").PeerId);
-        await all[0].Channel.SendToAsync(other, Bytes(1));
-        var old = (await _world.StartAsync("net")).Streams.Consume("broadcast/talk", new ConsumerOptions<byte[]> { Codec = new Raw() });
-        await all[0].Channel.WaitForListenersAsync(1);
-        await all[0].Channel.SendToAsync(other, Bytes(2));
-        await all[0].Channel.PublishAsync([Room], Bytes(3));
-        await WaitAsync(1);
-        await all[0].Channel.PublishAsync([Room], Bytes(4));
-        await all[0].Channel.DisposeAsync();
-        await WaitAsync(1);
-        List<(int Kind, int Number)> headers = [];
-        while (old.TryRead(out var message))
-            headers.Add((message[0], message[1]));
-        Assert.Equal([(1, 0), (2, 1), (0, 2), (0, 3), (0, 4), (3, 4)], headers);
-    });
-
     [Theory, Slow]
     [InlineData(3), InlineData(12), InlineData(30)]
     public void A_message_for_a_topic_reaches_only_its_subscriber_whatever_the_number_of_nodes(int nodes) => _world.Run(async () =>

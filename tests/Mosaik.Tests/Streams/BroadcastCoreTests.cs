@@ -18,7 +18,7 @@ public sealed class BroadcastCoreTests
         Assert.Equal("000200000000000000BB", Convert.ToHexString(second));
         Assert.Equal(
             ["010100000000000000" + "28A00000" + "8877665544332211", "020200000000000000" + "E8030000" + "BB"],
-            sender.CreatePreamble(TimeSpan.FromSeconds(41)).Select(Convert.ToHexString));
+            sender.CreatePreamble(TimeSpan.FromSeconds(41), SenderId).Select(Convert.ToHexString));
         Assert.Equal("030200000000000000", Convert.ToHexString(sender.CreateDepartureFrame()));
     }
 
@@ -49,9 +49,9 @@ public sealed class BroadcastCoreTests
         var sender = new BroadcastSenderCore(1);
         for (var i = 0; i < 10; i++)
             sender.Append(new byte[300_000], TimeSpan.Zero);
-        Assert.Equal(1 + 3, sender.CreatePreamble(TimeSpan.Zero).Count);
+        Assert.Equal(1 + 3, sender.CreatePreamble(TimeSpan.Zero, SenderId).Count);
         sender.Append(new byte[2_000_000], TimeSpan.Zero);
-        Assert.Single(sender.CreatePreamble(TimeSpan.Zero));
+        Assert.Single(sender.CreatePreamble(TimeSpan.Zero, SenderId));
     }
 
     [Theory, InlineData(1, false), InlineData(2, true)]

@@ -24,7 +24,7 @@ public sealed class StandbyProducerTests : IDisposable
             _world.Crash(_sources[selected].Node);
 
         var start = _world.Time.GetTimestamp();
-        await _sources[1 - selected].Producer.SendAsync(7);
+        await _sources[1 - selected].Producer.WriteAsync(7);
         Assert.Equal(7, await consumer.ReadAsync());
         Assert.InRange(_world.Time.GetElapsedTime(start).TotalSeconds, 0, maxSeconds);
     });
@@ -48,7 +48,7 @@ public sealed class StandbyProducerTests : IDisposable
     {
         var (consumer, selected) = await StartAsync();
         for (var i = 0; i < 20; i++)
-            await _sources[selected].Producer.SendAsync(i);
+            await _sources[selected].Producer.WriteAsync(i);
         await _world.DelayAsync(TimeSpan.FromSeconds(1));
         _world.Kill(_sources[selected].Node);
         for (var i = 0; i < 20; i++)

@@ -21,14 +21,14 @@ public sealed class StreamApiTests : IDisposable
         Assert.Equal(ReceiveResult.Empty, consumer.TryReceive(out _));
         Assert.False(consumer.TryPeek(out _));
         for (var i = 0; i < 10; i++)
-            await pair.Producer.SendAsync(i);
+            await pair.Producer.WriteAsync(i);
         await _world.UntilAsync(() => consumer.Count == 10, 1, "all have arrived");
         Assert.True(consumer.CanPeek && consumer.CanCount);
         Assert.True(consumer.TryPeek(out var next));
         Assert.Equal(0, next);
         Assert.Equal(ReceiveResult.Item, consumer.TryReceive(out next));
         Assert.Equal(0, next);
-        Assert.Equal(1, await consumer.ReceiveAsync());
+        Assert.Equal(1, await consumer.ReadAsync());
         Assert.Equal(2, await consumer.ReadAsync());
         var buffer = new long[4];
         Assert.Equal(2, consumer.TryReceiveMany(buffer.AsSpan(0, 2)));
@@ -39,7 +39,7 @@ public sealed class StreamApiTests : IDisposable
         Assert.Equal(9, buffer[0]);
         var waiting = consumer.ReadBatchAsync(buffer).AsTask();
         await _world.DelayAsync(1);
-        await pair.Producer.SendAsync(10);
+        await pair.Producer.WriteAsync(10);
         Assert.Equal(1, await waiting);
         await Assert.ThrowsAsync<ArgumentException>(async () => await consumer.ReadBatchAsync(Memory<long>.Empty));
         Assert.Equal(11, consumer.Stats.Datums);
@@ -55,7 +55,7 @@ public sealed class StreamApiTests : IDisposable
         var codec = DatumCodec.Postcard<Bill>(new DecimalConverter());
         var pair = await _world.PairAsync(
             new ProducerOptions<Bill> { Codec = codec }, new ConsumerOptions<Bill> { Codec = codec });
-        await pair.Producer.SendAsync(new Bill("rent", 1234.50m));
+        await pair.Producer.WriteAsync(new Bill("rent", 1234.50m));
         Assert.Equal(new Bill("rent", 1234.50m), await pair.Consumer.ReadAsync());
     });
 
@@ -63,7 +63,7 @@ public sealed class StreamApiTests : IDisposable
     public void Every_read_method_reports_the_close_and_its_cause() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync<long>();
-        await pair.Producer.SendAsync(1);
+        await pair.Producer.WriteAsync(1);
         await _world.UntilAsync(() => pair.Consumer.Count == 1, 1, "it has arrived");
         var completion = pair.Consumer.Completion;
         await pair.ConsumerNode.DisposeAsync();
@@ -86,7 +86,7 @@ public sealed class StreamApiTests : IDisposable
     {
         var node = await _world.StartAsync();
         var producer = node.Streams.Produce<long>();
-        var waiting = producer.SendAsync(1).AsTask();
+        var waiting = producer.WriteAsync(1).AsTask();
         await producer.DisposeAsync();
         var error = await Assert.ThrowsAsync<ChannelClosedException>(() => waiting);
         Assert.False(Assert.IsType<StreamClosedException>(error.InnerException).IsNetworkStopped);
@@ -107,7 +107,7 @@ public sealed class StreamApiTests : IDisposable
         await Assert.ThrowsAsync<InvalidOperationException>(async () => await pair.Consumer.ReadAsync());
         cancel.Cancel();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => read);
-        await pair.Producer.SendAsync(1);
+        await pair.Producer.WriteAsync(1);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await pair.Consumer.ReadAsync(cancel.Token));
         await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await pair.Consumer.ReadBatchAsync(new long[1], cancel.Token));
         Assert.Equal(1, await _world.WithinAsync(pair.Consumer.ReadAsync()));
@@ -122,7 +122,7 @@ public sealed class StreamApiTests : IDisposable
         Assert.Equal(7, clone.Options.BufferSize);
         await pair.Producer.DisposeAsync();
         Assert.Throws<ChannelClosedException>(() => pair.Producer.Clone());
-        await clone.SendAsync(1);
+        await clone.WriteAsync(1);
         Assert.Equal([1], await _world.TakeAsync(pair.Consumer, 1));
     });
 

@@ -115,7 +115,7 @@ public sealed class StreamLifetimeTests : IDisposable
     {
         var nodes = await _world.StartManyAsync(2);
         var producer = nodes[0].Streams.Produce<long>();
-        var waiting = producer.SendAsync(7).AsTask();
+        var waiting = producer.WriteAsync(7).AsTask();
         await _world.DelayAsync(10);
         Assert.False(waiting.IsCompleted);
         var consumer = nodes[1].Streams.Consume<long>();
@@ -139,7 +139,7 @@ public sealed class StreamLifetimeTests : IDisposable
         {
             for (var i = 0; i < 100; i++)
             {
-                await handle.SendAsync((who, i));
+                await handle.WriteAsync((who, i));
                 if ((who + i) % 7 == 0)
                     await _world.DelayAsync(0.0001);
             }

@@ -124,7 +124,7 @@ public sealed class StreamStatisticsTests : IDisposable
             await _world.TakeAsync(consumer, 1);
             Assert.Equal((1, 3), (sums["consumer.items.received"], sums["consumer.bytes.received"]));
             Assert.Equal((2, 5), (sums["producer.items.sent"], sums["producer.bytes.sent"]));
-            Assert.Equal((4, 10), (sums["datums.total"], sums["bytes.total"]));
+            Assert.Equal((4, 10), (sums["messages.total"], sums["bytes.total"]));
             Assert.Equal((1, 1), (sums["producer.consumers.accepted"], sums["producer.consumers.rejected"]));
             Assert.Equal((1, 2), (sums["producers.active"], sums["consumers.active"]));
             var raw = new RawStreamPeer(_world);

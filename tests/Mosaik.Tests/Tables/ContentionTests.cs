@@ -68,43 +68,23 @@ public sealed class ContentionTests : IDisposable
     });
 
     [Theory, InlineData(false), InlineData(true)]
-    public void A_function_depends_on_unread_rows_only_if_its_caller_keeps_them(bool readsLater) => _world.Run(async () =>
+    public void A_function_depends_on_unread_rows_only_if_it_returns_them(bool readsLater) => _world.Run(async () =>
     {
         var shop = await OpenAsync();
         await shop.Orders.SetAsync(0, 0);
         for (var id = 1; id < 5; id++)
         {
             var (runs, insert) = (0, shop.Orders.SetAsync(id, id).AsTask());
-            IEnumerable<TableRow<int, int>> orders = [];
-            await shop.TransactAsync(t =>
+            var orders = await shop.TransactAsync(t =>
             {
                 runs++;
                 var range = t.Range(shop.Orders, 0, 100);
                 t.Remove(shop.Orders, range.First().Key);
-                orders = readsLater ? range.Where(static row => row.Value >= 0) : [];
+                return readsLater ? range.Where(static row => row.Value >= 0) : null;
             });
             await insert;
-            Assert.Equal(readsLater || id == 1 ? 2 : 1, runs);
-            if (readsLater && id == 4)
-                Assert.Equal(id, orders.Last().Key);
+            Assert.Equal(readsLater ? (2, id) : (1, null), (runs, orders?.Last().Key));
         }
-    });
-
-    [Fact]
-    public void A_range_that_leaves_its_function_unnoticed_never_returns_unvalidated_rows() => _world.Run(async () =>
-    {
-        var shop = await OpenAsync();
-        await shop.Orders.SetAsync(0, 0);
-        var ranges = new TableSnapshot<int, int>[100]; // the search covers only the first elements
-        await PickAsync(1);
-        await PickAsync(2);
-        Assert.Throws<InvalidOperationException>(() => ranges[^1].Last());
-        await PickAsync(3);
-        Assert.Equal(3, ranges[^1].Last().Key);
-
-        Task PickAsync(int id) => Task.WhenAll(
-            shop.Orders.SetAsync(id, id).AsTask(),
-            shop.TransactAsync(t => t.Remove(shop.Orders, (ranges[^1] = t.Range(shop.Orders, 0, 100)).First().Key)).AsTask());
     });
 
     [Fact]

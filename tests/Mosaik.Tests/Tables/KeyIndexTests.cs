@@ -59,7 +59,6 @@ public sealed class KeyIndexTests : IDisposable
         var collections = await StartAsync();
         var old = collections.Database("d", static schema => new Orders(schema));
         await old.Rows.SetAsync(new(1, new("Ann")), new("a", Level.High));
-        Assert.InRange(old.Instance.Group.When.Status.Current.Core.ActiveLevel, 0, 1);
 
         var shop = collections.Database("d", static schema => new Shop(schema));
         await shop.When.Online();

@@ -3,7 +3,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Tables;
 
-/// <summary>A transaction that works if its whole range is validated also works if it reads only a part of the range.</summary>
+/// <summary>A transaction depends on the rows that it reads, and on the rest of a range only if its result may hold that range.</summary>
 public sealed class PartlyReadRangeTests : IDisposable
 {
     private readonly SimulatedWorld _world = new();
@@ -11,19 +11,23 @@ public sealed class PartlyReadRangeTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void A_range_in_a_returned_object_or_a_captured_variable_is_validated() => _world.Run(async () =>
+    public void A_range_in_a_returned_object_is_validated() => _world.Run(async () =>
     {
         var table = await OpenAsync();
         var write = table.SetAsync(999, -1).AsTask();
         var receipt = await table.TransactAsync(static t => new { Parts = new[] { new { Lines = ReadFirst(t).Select(static row => row.Value) } } });
         Assert.Equal(-1, receipt.Parts[0].Lines.Last());
         await write;
+    });
 
+    [Fact]
+    public void A_range_that_leaves_through_a_variable_rejects_its_unread_rows_from_the_first_call_on() => _world.Run(async () =>
+    {
+        var table = await OpenAsync();
         IEnumerable<int> captured = [];
-        write = table.SetAsync(999, -2).AsTask();
         await table.TransactAsync(t => { captured = ReadFirst(t).Select(static row => row.Value); });
-        Assert.Equal(-2, captured.Last());
-        await write;
+        Assert.Equal(0, captured.First());
+        Assert.Contains("ToList", Assert.Throws<InvalidOperationException>(() => captured.Last()).Message, StringComparison.Ordinal);
     });
 
     [Theory]
@@ -48,7 +52,7 @@ public sealed class PartlyReadRangeTests : IDisposable
     });
 
     [Fact]
-    public void Appends_do_not_starve_a_transaction_that_takes_the_first_row() => _world.Run(async () =>
+    public void Appends_do_not_starve_a_transaction_that_returns_the_first_row() => _world.Run(async () =>
     {
         var table = await OpenAsync();
         List<Task> appends = [];
@@ -56,11 +60,23 @@ public sealed class PartlyReadRangeTests : IDisposable
         {
             Assert.InRange(appends.Count, 0, 20);
             appends.Add(table.SetAsync(1000 + appends.Count, 0).AsTask());
-            t.Remove(t.Range(0, int.MaxValue).First().Key);
+            var first = t.Range(0, int.MaxValue).First();
+            t.Remove(first.Key);
+            return first;
         });
         await Task.WhenAll(appends);
         Assert.InRange(appends.Count, 2, 20);
         Assert.False(table.TryGetValue(0, out _));
+    });
+
+    [Theory, InlineData(999, 1), InlineData(0, 2)]
+    public void The_first_call_that_returns_no_object_conflicts_only_with_the_rows_that_it_has_read(int writtenKey, int expectedRuns) => _world.Run(async () =>
+    {
+        var table = await OpenAsync();
+        var (runs, write) = (0, table.SetAsync(writtenKey, -1).AsTask());
+        await table.TransactAsync(t => ReadFirst(t).First().Value + ++runs);
+        await write;
+        Assert.Equal((expectedRuns, table.Find(0)?.Value), (runs, table.Find(-1)?.Value));
     });
 
     [Theory, InlineData(false), InlineData(true)]

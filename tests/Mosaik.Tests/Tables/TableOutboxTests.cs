@@ -16,7 +16,7 @@ public sealed class TableOutboxTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void Only_committed_attempts_enqueue_and_activate_the_feature_level() => Run(async (node, orders) =>
+    public void Only_committed_attempts_enqueue() => Run(async (node, orders) =>
     {
         var mails = Process(node.Jobs.WorkQueue<string>("mails"));
         await orders.SetAsync(0, 0);
@@ -25,7 +25,6 @@ public sealed class TableOutboxTests : IDisposable
             t.Enqueue(mails, "never");
             throw new IOException();
         }));
-        Assert.True(orders.SharedInstance.Group.When.Status.Current.Core.ActiveLevel <= 1);
         await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => orders.TransactAsync(t =>
         {
             Assert.True(t.TryGetValue(0, out var count));
@@ -34,7 +33,6 @@ public sealed class TableOutboxTests : IDisposable
         }).AsTask()));
         await WaitAsync(0.5);
         Assert.Equal(["0", "1", "2", "3"], _handled);
-        Assert.True(orders.SharedInstance.Group.When.Status.Current.Core.ActiveLevel == 3);
         var foreign = (await _world.StartAsync("other", new() { Replicas = 1 })).Jobs.WorkQueue<string>("mails");
         await Assert.ThrowsAsync<ArgumentException>(async () => await orders.TransactAsync(t => t.Enqueue(foreign, "")));
     });

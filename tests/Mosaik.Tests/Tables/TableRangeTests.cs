@@ -97,11 +97,9 @@ public sealed class TableRangeTests : IDisposable
         Assert.Equal((2, Rows), await RaceAsync(Rows, static range => range.Last().Value));
         Assert.Equal(Rows + 1, await table.TransactAsync(static t => t.Range(0, int.MaxValue).Count));
         Assert.Null(await table.CompareAndSetAsync(0, new Revision(ReadCondition.AnyRevision), 0));
-        Assert.True(table.SharedInstance.Group.When.Status.Current.Core.ActiveLevel <= 1);
 
         Assert.Equal((1, 1000), await RaceAsync(5000, static range => range.Reverse().Skip(11_000).Take(1).Single().Value));
         Assert.Equal((2, Rows + 2), await RaceAsync(Rows + 1, static range => range.Count));
-        Assert.True(table.SharedInstance.Group.When.Status.Current.Core.ActiveLevel == 4);
 
         async Task<(int Runs, int Result)> RaceAsync(int writtenKey, Func<TableSnapshot<int, int>, int> read)
         {
@@ -125,13 +123,11 @@ public sealed class TableRangeTests : IDisposable
         await write;
         Assert.Equal(10, (await table.TransactAsync(static t => (Range: ReadFirst(t), 0))).Range.Count);
         var slots = new TableSnapshot<int, int>[1000];
-        await table.TransactAsync(t => { slots[^1] = ReadFirst(t); });
-        Assert.Equal(10, slots[^1].ToList().Count);
-
         await table.TransactAsync(t =>
         {
             for (var i = 0; i <= slots.Length; i++) // together, the ranges exceed the limit on rows read
                 slots[^1] = ReadFirst(t);
+            return slots;
         });
         var hidden = slots[^1];
         Assert.Equal(0, hidden.First().Value);

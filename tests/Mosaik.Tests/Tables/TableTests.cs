@@ -253,7 +253,7 @@ public sealed class TableTests : IDisposable
     private static async Task<string> ChangesAsync(Table<string, int> table, TableCheckpoint after, int count)
     {
         List<TableChange<string, int>> changes = [];
-        await using var feed = table.ChangesAsync(after).GetAsyncEnumerator();
+        await using var feed = table.WatchAsync(after).GetAsyncEnumerator();
         while (changes.Count < count && await feed.MoveNextAsync())
             changes.Add(feed.Current);
         return string.Join(", ", changes);

@@ -45,15 +45,4 @@ public sealed class SimulationRandomTests
                 Assert.NotEqual(0, bytes[^1] | bytes[^2] | bytes[^3]);
         }
     }
-
-    [Theory]
-    [InlineData(0, 0x2d06800538d394c2), InlineData(3, 0xa9088dda485b481c), InlineData(7, 0x8e8291ad89127e2e)]
-    [InlineData(13, 0x67f77075aba7f824), InlineData(64, 0x287eb1fa9e4be2c1), InlineData(128, 0x67425a03650261bf)]
-    [InlineData(129, 0xc664bf3311c6abc4), InlineData(200, 0x746cd0025327bf5b), InlineData(240, 0x64556dc6b462a6cf)]
-    public void Hashes_like_the_reference(int length, ulong expected)
-    {
-        // Computed with System.IO.Hashing.XxHash3 over bytes i * 7 + 3.
-        var data = Enumerable.Range(0, length).Select(i => (byte)((i * 7) + 3)).ToArray();
-        Assert.Equal(expected, XxHash3.Hash(data));
-    }
 }

@@ -30,7 +30,7 @@ public sealed class TdxTests
             [binding.Digest.ToString(), (binding with { Expiration = Expiration.At(Time.AddDays(1)) }).Digest.ToString()]);
     }
 
-    [Theory, InlineData(4, 584), InlineData(5, 584), InlineData(5, 648)]
+    [Theory, InlineData(4, 584), InlineData(5, 584), InlineData(5, 648), InlineData(5, 885)]
     public void A_quote_is_parsed_and_a_truncated_one_is_rejected(int version, int body)
     {
         var bytes = Quote(new byte[64], version, body);
@@ -108,7 +108,7 @@ public sealed class TdxTests
         for (var i = 0; i < 4; i++)
             body.AsSpan(328 + (48 * i), 48).Fill((byte)(2 + i));
         reportData.CopyTo(body, 520);
-        byte[] kind = version == 4 ? [] : [bodyBytes == 584 ? (byte)2 : (byte)3, 0, (byte)bodyBytes, (byte)(bodyBytes >> 8), 0, 0];
+        byte[] kind = version == 4 ? [] : [bodyBytes switch { 584 => 2, 648 => 3, _ => 4 }, 0, (byte)bodyBytes, (byte)(bodyBytes >> 8), 0, 0];
         byte[] signed = [(byte)version, 0, 2, 0, 0x81, 0, 0, 0, .. new byte[40], .. kind, .. body];
         using var key = ECDsa.Create(Platform);
         return [.. signed, 139, 0, 0, 0, .. key.SignData(signed, HashAlgorithmName.SHA256), .. Platform.Q.X!, .. Platform.Q.Y!, 6, 0, 5, 0, 0, 0, .. "chain"u8];

@@ -94,6 +94,6 @@ internal sealed class Comparison(Workload workload, Library release, Library can
            where workload.Fault is not null
            let outcome = library.Run(workload.Seed, 0, injectsFault: true)
            select $"  recovery {library.Name,-8}  {(outcome.Error is null ? $"{outcome.RecoveryMs} ms" : "failed")}",
-        $"To repeat: eng/compat workloads --seeds {workload.Seed}{(candidate.Name == Library.Today ? "" : $" --candidate {candidate.Name}")} {release.Name}",
+        $"To repeat: eng/compat workloads --seeds {workload.Seed}{(candidate.Name == Library.Today ? "" : $" --candidate {candidate.Name}")}",
     ];
 }

@@ -60,16 +60,13 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// </summary>
     public static ulong GetL2CopyId(ulong keyId) => keyId | L2CopyKind;
 
-    /// <summary>Whether a peer has opened the shared cache. Servers of early releases never do (see <see cref="LegacyPeers"/>).</summary>
-    public bool AreSharedWith(PeerId peer) => cache.IsOpenOn(peer);
-
     /// <summary>Returns the current generation, which is 0 if this server has none.</summary>
-    public Dependency Find(ulong id) => new(id, cache.TryGet(id, out var generation) ? generation : 0);
+    public Dependency Find(ulong id) => new(id, cache.TryGetValue(id, out var generation) ? generation : 0);
 
     /// <summary>
     /// Whether the id has no generation. Returns false while this server is joining, because its copy of the cache is still incomplete.
     /// </summary>
-    public bool IsKnownAbsent(ulong id) => cache.IsWarm && !cache.TryGet(id, out _);
+    public bool IsKnownAbsent(ulong id) => cache.IsWarm && !cache.TryGetValue(id, out _);
 
     public bool IsCreatedLocally(Dependency dependency)
     {
@@ -78,7 +75,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
         return allocationNumber <= Volatile.Read(ref _allocatedCount);
     }
 
-    public bool IsCurrent(Dependency dependency) => cache.TryGet(dependency.Id, out var generation) && generation == dependency.Generation;
+    public bool IsCurrent(Dependency dependency) => cache.TryGetValue(dependency.Id, out var generation) && generation == dependency.Generation;
 
     public bool AreCurrent(Dependency[] dependencies)
     {
@@ -135,9 +132,6 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     /// <summary>Removes a generation on this server immediately. The task completes when all servers have removed it.</summary>
     public async Task InvalidateAsync(ulong id) => await cache.RemoveAsync(id, CancellationToken.None).ConfigureAwait(false);
-
-    /// <summary>Removes a generation without waiting for the other servers.</summary>
-    public void Invalidate(ulong id) => cache.Remove(id);
 
     /// <summary>Adopts the generations of a disposed instance that used the same memory cache, so that the values there stay valid.</summary>
     public void CopyFrom(Generations previous)

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Mosaik.Primitives;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
@@ -19,11 +18,6 @@ internal static partial class HybridLog
         "HybridCache could not send an invalidation, because the node has stopped. Other servers may serve the old value until it "
         + "expires ({Suppressed} similar messages suppressed).")]
     public static partial void NotSent(ILogger logger, int suppressed);
-
-    [LoggerMessage(7234, LogLevel.Warning,
-        "HybridCache may have missed invalidations from peer {Peer:N}, which runs an earlier release. To avoid stale values, it "
-        + "invalidates all entries in the memory of the servers.")]
-    public static partial void MissedInvalidations(ILogger logger, PeerId peer);
 
     [LoggerMessage(7235, LogLevel.Warning,
         "AddMosaik() has replaced both the HybridCache with the key {Key} and the unkeyed one, because it cannot determine which it was called "

@@ -18,9 +18,6 @@ internal sealed partial class MosaikHybridCache
     /// <summary>Writes beyond this limit are skipped, so that they do not pile up while the L2 cache is stalled.</summary>
     private const int MaxBackgroundWrites = 4096;
 
-    /// <summary>The longest time from an L2 removal by a legacy server (<see cref="LegacyPeers"/>) to its invalidation message.</summary>
-    private static readonly TimeSpan MaxLegacyDelay = TimeSpan.FromSeconds(10);
-
     private static readonly TimeSpan RepairDelay = TimeSpan.FromSeconds(1);
 
     private readonly ConcurrentDictionary<string, bool> _delayedRepairs = new(StringComparer.Ordinal);
@@ -106,8 +103,6 @@ internal sealed partial class MosaikHybridCache
         {
             // Check the generation even if the write fails, because the L2 cache may still have applied it.
             await AwaitAndLogFailureAsync(secondLevel.WriteAsync(key, IsOversized(entry?.Value) ? null : entry, NowTicks)).ConfigureAwait(false);
-            if (entry is not null && _memory.TryGetValue(GetMemoryKey(key), out var cacheItem) && cacheItem is MemoryEntry localEntry)
-                localEntry.WrittenToL2At = _time.GetTimestamp();
             var currentGeneration = _generations.Find(generation.Id);
             if (attempt == MaxAttempts)
             {
@@ -130,7 +125,7 @@ internal sealed partial class MosaikHybridCache
         // Other servers may have read the replaced entry. Values read from L2 depend on an additional id, the L2 copy id, so invalidating
         // that id discards only them. A value that a factory computed after a miss replaces nothing.
         if (isReplacement)
-            await PublishAsync(_generations.InvalidateAsync(Generations.GetL2CopyId(generation.Id)), InvalidationKind.Replaced, key).ConfigureAwait(false);
+            await WarnIfNodeStoppedAsync(_generations.InvalidateAsync(Generations.GetL2CopyId(generation.Id))).ConfigureAwait(false);
 
         async Task SetEntryToCurrentValueAsync() => entry = (await _sharedValues.FindAsync(generation, key).ConfigureAwait(false))?.Entry;
     }
@@ -151,7 +146,7 @@ internal sealed partial class MosaikHybridCache
     }
 
     /// <summary>Removes a key from L2 and invalidates the copies read from it, even after a failure: the removal may have been applied.</summary>
-    private async Task RemoveSecondLevelAsync(SecondLevelCache secondLevel, string key, InvalidationKind legacyKind)
+    private async Task RemoveSecondLevelAsync(SecondLevelCache secondLevel, string key)
     {
         try
         {
@@ -160,23 +155,9 @@ internal sealed partial class MosaikHybridCache
         finally
         {
             var invalidation = _generations.InvalidateAsync(Generations.GetL2CopyId(Generations.GetKeyId(key)));
-            await PublishAsync(invalidation, legacyKind, key).ConfigureAwait(false);
+            await WarnIfNodeStoppedAsync(invalidation).ConfigureAwait(false);
         }
     }
-
-    private void OnLegacyInvalidation(InvalidationKind kind, string name)
-    {
-        _generations.Invalidate(kind == InvalidationKind.Tag ? Generations.GetTagId(name) : Generations.GetKeyId(name));
-        // A recent L2 write by this server may have landed after the legacy server's removal, so remove the key again.
-        if (kind == InvalidationKind.Key && _secondLevel is { } secondLevel && WasRecentlyWrittenToL2(name))
-        {
-            _memory.Remove(GetMemoryKey(name));
-            _ = RunBackgroundWriteAsync(() => RemoveSecondLevelAsync(secondLevel, name, InvalidationKind.Replaced));
-        }
-    }
-
-    private bool WasRecentlyWrittenToL2(string key) => _memory.TryGetValue(GetMemoryKey(key), out var cacheItem)
-        && cacheItem is MemoryEntry { WrittenToL2At: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay;
 
     private bool IsOversized(byte[]? bytes) => bytes is not null && bytes.Length > _options.MaximumPayloadBytes;
 

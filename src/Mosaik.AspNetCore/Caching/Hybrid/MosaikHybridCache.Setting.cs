@@ -83,7 +83,7 @@ internal sealed partial class MosaikHybridCache
                 ? _sharedValues.AddAsync(generation, key, new SharedValue(SharedValue.GetTypeDigest<T>(), tagGenerations, entry), sharedLifetime)
                 : Task.CompletedTask;
             publishTask = ChangeGenerationAsync(
-                key, InvalidationKind.Replaced, () => Task.WhenAll(shareTask, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
+                key, () => Task.WhenAll(shareTask, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
             if (payload is not null)
                 StoreInMemory(request, new MemoryEntry<T>(payload, [generation, .. tagGenerations]), bytes, request.Settings.LocalExpiration);
         }
@@ -107,14 +107,11 @@ internal sealed partial class MosaikHybridCache
     private ValueTask WaitForPendingSetAsync(string key) =>
         _pendingSets.TryGetValue(key, out var pendingSet) ? pendingSet.WaitAsync(CancellationToken.None) : default;
 
-    /// <summary>
-    /// Changes the generation of a key on all servers, and then removes the replicated value of the previous generation. Servers of early
-    /// releases, which have no generations, receive <paramref name="legacyKind"/> instead.
-    /// </summary>
-    private async Task ChangeGenerationAsync(string key, InvalidationKind legacyKind, Func<Task> change)
+    /// <summary>Changes the generation of a key on all servers, and then removes the replicated value of the previous generation.</summary>
+    private async Task ChangeGenerationAsync(string key, Func<Task> change)
     {
         var previousGeneration = _generations.Find(Generations.GetKeyId(key));
-        await PublishAsync(change(), legacyKind, key).ConfigureAwait(false);
+        await WarnIfNodeStoppedAsync(change()).ConfigureAwait(false);
         _ = WarnIfNodeStoppedAsync(_sharedValues.RemoveAsync(previousGeneration));
     }
 

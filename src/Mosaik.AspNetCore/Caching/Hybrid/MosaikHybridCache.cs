@@ -13,7 +13,6 @@ using Mosaik.Hosting.Driver;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
-using Mosaik.Streams;
 using Mosaik.Waiting;
 using static Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
@@ -31,8 +30,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// </para>
 /// <para>
 /// A removal has three steps. It invalidates the generation, which takes effect without waiting for the L2 cache. It then updates the L2
-/// cache. Finally, it invalidates any old values that servers read from the L2 cache in the meantime. Each invalidation is also broadcast
-/// as an <see cref="InvalidationKind"/> message for <i>legacy servers</i>, which run an early release without generations.
+/// cache. Finally, it invalidates any old values that servers read from the L2 cache in the meantime.
 /// This file handles hits in the memory cache and removals. Other parts of the class handle misses and <c>SetAsync</c>.
 /// </para>
 /// </remarks>
@@ -46,7 +44,6 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private readonly Generations _generations;
     private readonly MemoryHandover? _handover; // reuses the entries that a disposed service provider left in _memory
     private readonly SharedValues _sharedValues; // replicates the values passed to SetAsync to all servers
-    private readonly LegacyPeers _legacyPeers;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly LogLimiter _logLimiter;
@@ -91,8 +88,6 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             : node.Local.AuthenticatedTransport is KeyedTransport;
         var valueOptions = new CacheOptions { Format = DatumFormat.Postcard, MaxBytes = SharedValues.MaxBytes, AffectsReadiness = false };
         _sharedValues = new SharedValues(isPrivate ? node.Collections.Cache<ulong, byte[]>($"hybrid-cache-values/{name}", valueOptions) : null);
-        var legacyChannel = node.Streams.Broadcast<string>($"hybrid-cache/1/{name}", new BroadcastOptions { Format = DatumFormat.Postcard, AllowsStaleReads = true });
-        _legacyPeers = new LegacyPeers(legacyChannel, _generations, OnLegacyInvalidation, OnLegacyGap);
     }
 
     /// <summary>Whether this hybrid cache is a keyed service, and so shares the memory cache with other hybrid caches.</summary>
@@ -129,15 +124,11 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         await WaitForPendingSetAsync(key).ConfigureAwait(false);
         _memory.Remove(GetMemoryKey(key));
 
-        // Legacy servers react to Replaced by dropping their copy in memory, and to Key by also undoing a recent write to the L2 cache.
-        // With an L2 cache, they get Replaced now and Key after the L2 removal. Without one, they get Key now.
-        var legacyKind = secondLevel is null ? InvalidationKind.Key : InvalidationKind.Replaced;
-
         // Invalidate before removing the key from the L2 cache. If another server writes an old value to the L2 cache after the removal,
         // that server has already received the invalidation and undoes its write.
-        await ChangeGenerationAsync(key, legacyKind, () => _generations.InvalidateAsync(Generations.GetKeyId(key))).ConfigureAwait(false);
+        await ChangeGenerationAsync(key, () => _generations.InvalidateAsync(Generations.GetKeyId(key))).ConfigureAwait(false);
         if (secondLevel is not null)
-            await RemoveSecondLevelAsync(secondLevel, key, InvalidationKind.Key).WaitAsync(cancellationToken).ConfigureAwait(false);
+            await RemoveSecondLevelAsync(secondLevel, key).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     public override async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
@@ -154,7 +145,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         // Invalidate before writing the tag's removal time to the L2 cache. Another server that found no removal time there may
         // concurrently write an older timestamp over the new one. That server then sees the changed generation and records the removal
         // again.
-        await PublishAsync(Task.WhenAll(replicateTimeTask, _generations.InvalidateAsync(id)), InvalidationKind.Tag, tag).ConfigureAwait(false);
+        await WarnIfNodeStoppedAsync(Task.WhenAll(replicateTimeTask, _generations.InvalidateAsync(id))).ConfigureAwait(false);
         if (secondLevel is not null)
             await MarkRemovedAsync(secondLevel, tag).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -169,7 +160,6 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
     public async ValueTask DisposeAsync()
     {
-        await _legacyPeers.DisposeAsync().ConfigureAwait(false);
         await Task.WhenAll(_sharedValues.DisposeAsync().AsTask(), _generations.DisposeAsync().AsTask()).ConfigureAwait(false);
         _handover?.Close();
     }
@@ -255,10 +245,6 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             return _lastTimestamp = Math.Max(_lastTimestamp + 1, NowTicks);
     }
 
-    /// <summary>Notifies legacy servers about a key or tag, and waits for that message and for the generation change already in progress.</summary>
-    private Task PublishAsync(Task change, InvalidationKind legacyKind, string name) =>
-        WarnIfNodeStoppedAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
-
     /// <summary>
     /// Awaits a task that sends a change to other servers. If the node has stopped, logs a warning instead of throwing, so that a request
     /// that outlives the node still updates the L2 cache.
@@ -275,13 +261,6 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             if (_logLimiter.ShouldLog(nameof(HybridLog.NotSent), out var suppressed))
                 HybridLog.NotSent(_logger, suppressed);
         }
-    }
-
-    /// <summary>Invalidates all entries (each has the wildcard tag), because some of a legacy server's messages were missed.</summary>
-    private void OnLegacyGap(PeerId peer)
-    {
-        HybridLog.MissedInvalidations(_logger, peer);
-        _generations.Invalidate(Generations.WildcardId);
     }
 
     private void WarnNotCached(string reason, Exception? error = null)
@@ -326,9 +305,6 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         /// have been missed.
         /// </summary>
         public int Epoch { get; set; }
-
-        /// <summary>The <see cref="TimeProvider.GetTimestamp"/> value when this server finished writing the value to L2, or 0.</summary>
-        public long WrittenToL2At { get; set; }
     }
 
     private sealed class MemoryEntry<T>(Payload<T> payload, Dependency[] dependencies) : MemoryEntry(dependencies)

@@ -13,8 +13,9 @@ COPY *.csproj *.props *.targets *.[Cc]onfig global*.json packages*.json ./
 RUN --mount=from=feed,target=/feed dotnet restore "PROJECT_NAME.csproj" -a $TARGETARCH -p:PublishReadyToRun=true -p:RestoreAdditionalProjectSources=/feed
 # The CLI gets the same version as the service's packages. On Linux, "dotnet tool install" rejects -a and writes a launcher for the builder's
 # processor, so a variable selects the target's package, and a script replaces the launcher. The SDK may make the files readable only for root.
+# An empty feed is not added as a source, because the command rejects --add-source beside a package source mapping.
 RUN --mount=from=feed,target=/feed version=$(sed -n 's|.*"MosaikNet/\([^"]*\)".*|\1|p' obj/project.assets.json | head -n 1) \
-    && DOTNET_RUNTIME_ID=linux-$(echo $TARGETARCH | sed s/amd64/x64/) dotnet tool install MosaikNet.Cli --tool-path /tools --add-source /feed \
+    && DOTNET_RUNTIME_ID=linux-$(echo $TARGETARCH | sed s/amd64/x64/) dotnet tool install MosaikNet.Cli --tool-path /tools $([ -z "$(ls -A /feed)" ] || echo --add-source /feed) \
         --version "${version:?the project must reference a MosaikNet package}" \
     && for cli in $(find /tools -name Mosaik.Cli.dll); do rm /tools/mosaik && printf '#!/bin/sh\nexec dotnet %s "$@"\n' $cli >/tools/mosaik; done \
     && find /tools -name '*.nupkg' -delete && chmod -R a+rX /tools && chmod a+x /tools/mosaik && mkdir /data

@@ -21,13 +21,14 @@ namespace Mosaik.Backups.Driver;
 /// </remarks>
 internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner planner)
 {
-    private static readonly TimeSpan LookupInterval = TimeSpan.FromSeconds(2), RejoinTime = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan LookupInterval = TimeSpan.FromSeconds(2), MaxLookupInterval = TimeSpan.FromSeconds(15), RejoinTime = TimeSpan.FromSeconds(15);
     private static readonly BackupLookupResult PendingDecision = new(ShouldRestore: false, "this node is checking whether it has a backup");
     private static readonly BackupLookupResult AwaitsOtherGroups = new(ShouldRestore: false, "its restore starts when the other groups of this node can be restored too");
 
     // Null: there is no restore point, so the group may start empty. Otherwise ShouldRestore selects between restoring and waiting.
     private BackupLookupResult? _decision = PendingDecision;
     private TimeSpan _nextLookupAt; // MaxValue while a lookup runs, and after a lookup has succeeded
+    private TimeSpan? _refusedSince;
     private (RestoredState State, RestorePoint Point)? _loadResult;
     private ExceptionDispatchInfo? _failure;
     private BackupOwner? _predecessor;
@@ -191,6 +192,7 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     {
         RestorePlan? plan = null;
         string? blockedReason = null;
+        var isRefused = false;
         try
         {
             plan = await planner.PlanAsync(groupBackup.StopToken).ConfigureAwait(false);
@@ -199,6 +201,7 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         {
             if (error.IsTransient)
                 groupBackup.LogFailure(error);
+            isRefused = !error.IsTransient;
             blockedReason = error.IsTransient
                 ? $"this node cannot check whether it has a backup, because {error.Message}; see log event 9200"
                 : error.Message;
@@ -214,7 +217,12 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
                 : plan?.Source is null ? null : BackupLookupResult.Restore; // without a restore point, the group starts empty
             if (_decision is not null && _decision.Reason == _waitReason)
                 _decision = _decision with { PostponesTimeouts = true };
-            _nextLookupAt = blockedReason is null ? TimeSpan.MaxValue : groupBackup.Context.Now + LookupInterval;
+
+            // The store charges for each lookup, so the interval grows with the age of a refusal.
+            var now = groupBackup.Context.Now;
+            _refusedSince = isRefused ? _refusedSince ?? now : null;
+            var interval = TimeSpan.FromTicks(Math.Clamp((now - (_refusedSince ?? now)).Ticks / 5, LookupInterval.Ticks, MaxLookupInterval.Ticks));
+            _nextLookupAt = blockedReason is null ? TimeSpan.MaxValue : now + interval;
 
             // A node that only joins a running group also finds a point, but does not load it and so has no deviation to report.
             var isPointUnused = _waitReason is not null || (plan?.Source is not null && !IsLoading);
@@ -248,6 +256,9 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
                 await RunOnLoopAsync(() => state.RaiseFeatureLevel(adjuster.Apply(state.IsCopy))).ConfigureAwait(false);
             }
 
+            // The leader could activate the baseline level only after all voters have joined. An empty log must start at level 1.
+            if (!state.AppliedPosition.Index.IsZero)
+                await RunOnLoopAsync(() => state.RaiseFeatureLevel(groupBackup.Components.Settings.BaselineLevel)).ConfigureAwait(false);
             if (groupBackup.Rollback.IsActive || !await planner.HasPredecessorReturnedAsync(LogAndRetry, groupBackup.StopToken).ConfigureAwait(false))
                 await RunOnLoopAsync(() => _loadResult = (state, point)).ConfigureAwait(false);
             else

@@ -42,8 +42,9 @@ internal sealed class RestoreChallenge(NetworkGroups groups, BackupReader destin
             var directory = ChallengeRules.GetDirectory(groups.Context.Random.NextUInt64());
             while (!HasJoined)
             {
-                await ObserveAsync(directory, stopToken).ConfigureAwait(false);
-                await _client.DelayAsync(ChallengeWatchCore.ObservationInterval, stopToken).ConfigureAwait(false);
+                // A refused restore can run for weeks, and the store charges for each listing.
+                var isAnswered = await ObserveAsync(directory, stopToken).ConfigureAwait(false);
+                await _client.DelayAsync(isAnswered ? ChallengeWatchCore.PauseAfterAnswer : ChallengeWatchCore.ObservationInterval, stopToken).ConfigureAwait(false);
             }
 
             _hasEnded = true; // the ChallengeResponder of this node's cluster deletes the objects
@@ -54,7 +55,8 @@ internal sealed class RestoreChallenge(NetworkGroups groups, BackupReader destin
         }
     }
 
-    private async Task ObserveAsync(string directory, CancellationToken stopToken)
+    /// <returns>Whether another cluster has answered.</returns>
+    private async Task<bool> ObserveAsync(string directory, CancellationToken stopToken)
     {
         try
         {
@@ -65,7 +67,8 @@ internal sealed class RestoreChallenge(NetworkGroups groups, BackupReader destin
                 _core.Observe(names.Select(ChallengeRules.ParseResponder).OfType<string>(), isPosted, groups.Context.Now);
 
             // A running cluster answers again once its answer is deleted.
-            foreach (var answer in names.Where(name => ChallengeRules.ParseResponder(name) is { } responder && !IsConnected(responder)))
+            var answers = names.FindAll(name => ChallengeRules.ParseResponder(name) is { } responder && !IsConnected(responder));
+            foreach (var answer in answers)
                 await _client.DeleteAsync(answer, stopToken).ConfigureAwait(false);
             if (!isPosted)
             {
@@ -76,12 +79,14 @@ internal sealed class RestoreChallenge(NetworkGroups groups, BackupReader destin
             }
 
             _error = null;
+            return answers.Count > 0;
         }
         catch (BackupException error)
         {
             _error = error;
             lock (_lock)
                 _core.OnFailure();
+            return false;
         }
     }
 

@@ -8,6 +8,9 @@ internal sealed class ChallengeWatchCore
 {
     public static readonly TimeSpan ObservationInterval = TimeSpan.FromSeconds(0.5);
 
+    /// <summary>The pause after an answer. The answer must still be deleted between two polls, or the cluster takes the challenge for abandoned.</summary>
+    public static readonly TimeSpan PauseAfterAnswer = ChallengeRules.PollInterval - ObservationInterval;
+
     // The first wait covers two polls. A cluster that has answered must stay silent for longer, because it may only be restarting.
     private static readonly TimeSpan FirstWait = (2 * ChallengeRules.PollInterval) + TimeSpan.FromSeconds(0.5), WaitAfterAnswer = TimeSpan.FromSeconds(30);
 

@@ -128,9 +128,6 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
-    /// <summary>Whether a peer has this cache open, according to the discovery catalog.</summary>
-    public bool IsOpenOn(PeerId peer) => _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Any(p => p.Id == peer);
-
     public async Task WaitUntilWarmAsync()
     {
         var level = _context.Discovery.Driver.Node.WaitingLogLevel;
@@ -343,7 +340,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     /// <summary>
     /// Stops waiting for members that have exited. Silent members get the application's response timeout, which does not run while a large
-    /// message is in transit. For example, an older node does not split large values into chunks, and the core sees only complete messages.
+    /// message is in transit. The core cannot tell, because it sees only complete messages.
     /// </summary>
     private void CheckQuietMembers()
     {

@@ -86,7 +86,7 @@ internal sealed partial class CacheCore
 
         // Let a new or reconnected sender know that its messages arrive. Only a new sender gets a unicast reply: when many nodes start
         // together, a heartbeat for each of them would have a cubic cost. A reconnected sender needs a heartbeat to learn what it has missed.
-        if (sender.Node is null && message.SupportsExtensions)
+        if (sender.Node is null)
         {
             // The sender must learn which writes exist before it copies values. It would otherwise accept a removed value from a lagging node.
             sender.NeedsAllWatermarks = _writers.All.Exists(static w => w.KnownWatermark.Sequence > 0);
@@ -105,7 +105,6 @@ internal sealed partial class CacheCore
         sender.LastReceivedTick = _tick;
         sender.HasLeft = false;
         sender.ValidValueCount = message.ValueCount;
-        sender.SupportsExtensions = message.SupportsExtensions;
         sender.IsTransferring = message.IsTransferring;
         sender.StatusDigest = message.StatusDigest ?? sender.StatusDigest;
         sender.LastMessageTimestamp = Math.Max(sender.LastMessageTimestamp, message.Timestamp);

@@ -10,7 +10,7 @@ namespace Mosaik.Caching.Protocol;
 /// </list>
 /// <para>A writer numbers its writes, and a <i>watermark</i> is a position in that sequence. A heartbeat lists one watermark per writer, as
 /// in "I have processed A's writes up to 17 and B's up to 4", or only a digest of that list while all nodes agree. Other messages omit the list
-/// if they can. Omitting it and sending chunks are protocol <i>extensions</i>, which older nodes do not support.</para>
+/// if they can.</para>
 /// </remarks>
 internal sealed partial class CacheCore
 {
@@ -72,7 +72,6 @@ internal sealed partial class CacheCore
             DiscardedWatermark = _log.DiscardedWatermark,
             WatermarkBeforeWrites = _log.SentWatermark,
             WatermarkAfterWrites = _log.SentWatermark, // FillBroadcast advances it
-            SupportsExtensions = true,
         };
 
         // Alternate between broadcasts and unicast replies, so that a burst of local writes does not delay the callers on other nodes.
@@ -124,7 +123,7 @@ internal sealed partial class CacheCore
     /// <summary>Adds the watermarks of all writers if needed. A reply always has the recipient's watermark, which acknowledges its writes.</summary>
     private void AddWatermarks(CacheMessage message, RemoteWriter? recipient, bool isHeartbeat)
     {
-        message.OmitsWatermarks = recipient is not { NeedsAllWatermarks: true } && !NeedsWatermarks(message) && _writers.AllSupportExtensions;
+        message.OmitsWatermarks = recipient is not { NeedsAllWatermarks: true } && !NeedsWatermarks(message);
         if (recipient is not null)
             recipient.NeedsAllWatermarks = false;
         if (recipient is null && (isHeartbeat || !message.OmitsWatermarks)) // any broadcast with all watermarks serves as a heartbeat
@@ -230,7 +229,7 @@ internal sealed partial class CacheCore
                 var includesValue = isRecentWrite && Table.CanServe(entry, now);
 
                 // For a large value, send only the key and version now, which invalidates the old value. The new value follows in chunks.
-                if (includesValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AllSupportExtensions)
+                if (includesValue && entry.Value?.Length > _settings.ChunkBytes)
                 {
                     // An awaited write waits until its chunks are transferred. Nothing waits for a resend, which the sequence number 0 indicates.
                     var isSentInChunks = _chunkSender.TryAdd(recipient: null, entry, writeSequence: isResend ? 0 : sequenceNumber);
@@ -260,7 +259,7 @@ internal sealed partial class CacheCore
             {
                 // A large value is sent in chunks instead of in the response. The requesting node repeats its lookup until all chunks have
                 // arrived.
-                var usesChunks = entry.Value?.Length > _settings.ChunkBytes && recipient.SupportsExtensions;
+                var usesChunks = entry.Value?.Length > _settings.ChunkBytes;
                 if (usesChunks && (_chunkSender.Contains(recipient, entry.Version) || _chunkSender.TryAdd(recipient, entry, lookupId: id)))
                     continue;
                 record = CacheRecord.FromEntry(entry, now);

@@ -46,9 +46,6 @@ internal sealed class CacheMessage
 
     public CachePage? Page { get; set; }
 
-    /// <summary>Whether the sender supports the properties below. Early Mosaik releases do not.</summary>
-    public bool SupportsExtensions { get; set; }
-
     /// <summary>The recipient's writer id, or 0 for a broadcast.</summary>
     public ulong RecipientId { get; set; }
 
@@ -72,7 +69,7 @@ internal sealed class CacheMessage
 
     public CacheChunk? Chunk { get; set; }
 
-    /// <summary>In a heartbeat, the sender's <see cref="RemoteWriterSet.ComputeDigest"/>. Earlier releases send none.</summary>
+    /// <summary>In a heartbeat, the sender's <see cref="RemoteWriterSet.ComputeDigest"/>.</summary>
     public ulong? StatusDigest { get; set; }
 
     /// <summary>

@@ -13,7 +13,7 @@ namespace Mosaik.Caching.Protocol;
 /// <item>A header with the sender's watermarks before and after this message's writes. A third one, the discarded watermark, marks the last
 /// write that the sender can no longer resend.</item>
 /// <item>Lists of writes, lookups and other items, and an optional page of entries for a node that is copying the whole cache.</item>
-/// <item>An extension that older nodes ignore. It includes invalidations (removals by key prefix or hash) and a chunk of a large value.</item>
+/// <item>An extension, which includes invalidations (removals by key prefix or hash) and a chunk of a large value.</item>
 /// </list>
 /// </remarks>
 internal static class CacheWire
@@ -37,8 +37,7 @@ internal static class CacheWire
             output.WriteNumber(message.ValueCount);
             output.WriteFlag(message.IsAckRequested);
 
-            // Older nodes cannot read invalidations, so the base fields report these writes as lost. An older node then treats all entries
-            // that the writes may have changed as stale. The actual watermarks are sent in the extension fields.
+            // With invalidations, receivers read the actual watermarks from the extension, and ignore the two fields here.
             var hasInvalidations = message.Invalidations.Count > 0;
             output.WriteWatermark(hasInvalidations ? message.WatermarkAfterWrites : message.DiscardedWatermark);
             output.WriteWatermark(hasInvalidations ? message.WatermarkAfterWrites : message.WatermarkBeforeWrites);
@@ -85,8 +84,7 @@ internal static class CacheWire
                 output.WriteList(page.Records, static (ref o, record) => o.WriteRecord(record));
             }
 
-            if (message.SupportsExtensions)
-                WriteExtension(ref output, message);
+            WriteExtension(ref output, message);
             output.Complete();
         }
         finally
@@ -133,8 +131,7 @@ internal static class CacheWire
             input.ReadList(message.Page.Records, static (ref i) => i.ReadRecord());
         }
 
-        if (!input.IsAtEnd)
-            ReadExtension(ref input, message);
+        ReadExtension(ref input, message);
         rejectedValueCount = input.RejectedValueCount;
         var areWatermarksOrdered = message.DiscardedWatermark.Sequence <= message.WatermarkBeforeWrites.Sequence
             && message.WatermarkBeforeWrites.Sequence <= message.WatermarkAfterWrites.Sequence;
@@ -180,7 +177,6 @@ internal static class CacheWire
 
     private static void ReadExtension(ref CacheFieldReader input, CacheMessage message)
     {
-        message.SupportsExtensions = true;
         message.OmitsWatermarks = input.ReadFlag();
         message.IsTransferring = input.ReadFlag();
         if (input.ReadFlag())

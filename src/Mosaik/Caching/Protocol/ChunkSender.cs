@@ -6,7 +6,7 @@ namespace Mosaik.Caching.Protocol;
 /// </summary>
 /// <remarks>
 /// The recipients are the instances of this cache on other nodes.
-/// A recipient must acknowledge chunks if it is connected in both directions (<c>IsMember</c>) and supports chunks (<c>SupportsExtensions</c>).
+/// A recipient must acknowledge chunks if it is connected in both directions (<c>IsMember</c>).
 /// </remarks>
 internal sealed class ChunkSender(CacheSettings settings, CacheTable table, RemoteWriterSet writers)
 {
@@ -108,7 +108,7 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     }
 
     private IEnumerable<RemoteWriter> GetRecipientsWithoutAck(RemoteWriter? recipient, long sentTimestamp) =>
-        writers.All.Where(writer => writer is { IsMember: true, SupportsExtensions: true }
+        writers.All.Where(writer => writer.IsMember
             && (recipient is null || recipient == writer)
             && writer.AckedTimestamp < sentTimestamp);
 

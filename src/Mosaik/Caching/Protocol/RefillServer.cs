@@ -63,9 +63,8 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Chu
             if (table.Find(key) is not { } entry || !table.CanServe(entry, now))
                 continue;
             var record = CacheRecord.FromEntry(entry, now);
-            // Early releases lack the protocol extension for chunks, so they receive large values in the page.
             var isSmall = entry.Value is { } value && value.Length <= settings.ChunkBytes;
-            var isSentInChunks = recipient.SupportsExtensions && !isSmall && chunkSender.TryAdd(recipient, entry);
+            var isSentInChunks = !isSmall && chunkSender.TryAdd(recipient, entry);
             if (!isSentInChunks)
                 records.Add(record);
             pageBytes += record.Bytes;

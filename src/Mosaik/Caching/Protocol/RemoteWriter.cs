@@ -69,9 +69,6 @@ internal sealed class RemoteWriter(ulong id)
     /// <summary>Whether the writer is known to have closed its cache, and therefore cannot serve stale values.</summary>
     public bool HasLeft { get; set; }
 
-    /// <summary>Whether the writer understands the message fields that early releases lack, such as the one for a single recipient.</summary>
-    public bool SupportsExtensions { get; set; }
-
     /// <summary>The <see cref="CacheMessage.StatusDigest"/> of the writer's latest heartbeat.</summary>
     public ulong? StatusDigest { get; set; }
 

@@ -50,9 +50,6 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
         return writer;
     }
 
-    // Whether all connected writers understand the message fields that early releases lack.
-    public bool AllSupportExtensions => _writers.TrueForAll(static w => w.SupportsExtensions || !IsConnected(w));
-
     /// <summary>Marks the writers on the selected nodes as disconnected, and returns whether any of them was connected.</summary>
     /// <remarks><paramref name="hasLeft"/> means that they are known to have closed their caches.</remarks>
     public bool Disconnect(Func<PeerId, bool> isSelectedNode, bool hasLeft)

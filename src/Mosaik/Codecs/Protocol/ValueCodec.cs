@@ -54,6 +54,9 @@ internal abstract class ValueCodec(DatumFormat format, StoreId store)
     };
 
     public abstract bool CanDecode(ReadOnlySpan<byte> bytes);
+
+    /// <summary>Returns why the bytes cannot be decoded, or which member would be null although it is not nullable. Otherwise returns null.</summary>
+    public abstract string? FindReadProblem(ReadOnlySpan<byte> bytes);
 }
 
 /// <summary>Encodes, decodes and compares the values of one collection or cache. The store id is for error messages.</summary>
@@ -124,6 +127,14 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     public T Decode<TKey>(ReadOnlySpan<byte> bytes, TKey key) => TryDecode(bytes, out var value) ? value : throw CreateDecodingException(bytes, key);
 
     public override bool CanDecode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out _);
+
+    public sealed override string? FindReadProblem(ReadOnlySpan<byte> bytes)
+    {
+        if (TryDecode(bytes, out var value))
+            return JsonNulls.Find(value, JsonContract) is { } path ? $"value{path} would be null, but is not nullable" : null;
+        var error = GetDecodeError(bytes);
+        return $"{error.GetType().Name}: {error.Message.Split(" | LineNumber:")[0]}"; // the line in the value is not the line in a file
+    }
 
     /// <summary>Creates the exception for bytes that <see cref="TryDecode"/> has rejected.</summary>
     /// <param name="bytes">The stored value.</param>

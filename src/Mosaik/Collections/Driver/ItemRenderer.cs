@@ -35,6 +35,9 @@ internal sealed class ItemRenderer(IReadOnlyList<(string Role, string TypeName, 
     public Layout? KeyLayout { get; } =
         parts.FirstOrDefault(static part => part.Role is "key" or "element").Converter is { } converter ? Layout.Create(("key", LayoutUse.Key, converter)) : null;
 
+    /// <summary>The converters of the parts that precede the value, such as a priority and a key.</summary>
+    public PostcardConverter[] KeyConverters => [.. parts.Where(static part => part.Role != "value").Select(static part => part.Converter).OfType<PostcardConverter>()];
+
     public bool HasKeys => KeyLayout is not null;
 
     /// <summary>

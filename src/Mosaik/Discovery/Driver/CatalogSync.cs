@@ -123,7 +123,7 @@ internal static class CatalogSync
             DiscoveryLog.Synced(driver.Logger, start.Peer, changedCount, scan.UnchangedCount);
             await CloseAsync(link).ConfigureAwait(false);
             if (scan.SenderLayout is { } layout && !snapshot.IsReadableBy(layout))
-                return layout; // older .NET releases can mistake an entry of layout 0.4 for one with an invalid signature, and respond anyway
+                return layout; // an unsupported .NET release responds anyway
             if (scan is { IsFromObserver: false, SenderVersion: { } version })
                 await CheckClockAsync(driver, start.Peer, version, cancellationToken).ConfigureAwait(false);
             return null;

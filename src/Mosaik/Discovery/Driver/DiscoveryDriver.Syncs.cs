@@ -100,9 +100,9 @@ internal sealed partial class DiscoveryDriver
     {
         var address = Node.PathTo(peer)?.ToString();
 
-        // Reaching the peer does not prove that its DNS name resolves, so that kind of fault stays.
-        Node.Faults.RemoveResolved(fault =>
-            fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == address));
+        // Reaching the peer does not prove that its DNS name resolves or that its release is supported, so those faults stay.
+        Node.Faults.RemoveResolved(fault => fault is { Peer: not null, Kind: not (ContactFaultKind.NameNotResolved or ContactFaultKind.UnsupportedRelease) }
+            && (fault.Peer == peer || fault.Target == address));
         Seeds.OnCatalogReceived(peer);
         InitialSync.OnCatalogReceived(peer);
         FirstRound.OnSyncFinished(peer, hasFailed: false);

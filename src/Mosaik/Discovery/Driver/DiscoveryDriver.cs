@@ -69,6 +69,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         _mailbox = new Mailbox<DiscoveryInput>(MailboxCapacity, Scheduler);
         _metrics = new DiscoveryMetrics(meter, node.NetworkId);
         _logLimiter = new LogLimiter(TimeProvider);
+        _versionLogLimiter = new LogLimiter(TimeProvider, TimeSpan.FromMinutes(1));
         _tasks = new TaskSet(Scheduler);
         _core = new DiscoveryCore(node.NetworkId, node.Id, options, random, usesGossip: gossip is not null);
         _gossip = gossip;

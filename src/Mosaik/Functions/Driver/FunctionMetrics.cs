@@ -47,6 +47,6 @@ internal sealed class FunctionMetrics
     {
         if (!Tracing.IsEnabled || Tracing.StartSpan($"{(kind == ActivityKind.Client ? "call" : "serve")} {_function}", kind, parent) is not { } span)
             return null;
-        return Activity.Current = span.SetTag("rpc.system", "mosaik").SetTag("rpc.method", _function);
+        return Activity.Current = span.SetTag("rpc.system.name", "mosaik").SetTag("rpc.method", _function);
     }
 }

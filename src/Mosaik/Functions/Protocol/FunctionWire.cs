@@ -39,7 +39,7 @@ internal enum FunctionFrameKind : byte
     Cancel = 4,
     Wait = 5,
     Decline = 6,
-    Probe = 7, // only for custom transports and earlier releases
+    Probe = 7, // only for custom transports
     Bound = 32,
     Unbound = 33,
     Reply = 34,

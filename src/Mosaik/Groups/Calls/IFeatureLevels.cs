@@ -13,6 +13,12 @@ internal interface IFeatureLevels<TCommand>
     int MaxFeatureLevel { get; }
 
     /// <summary>
+    /// The level that the leader activates without a request. The previous release must support that level, so that a rollback stays
+    /// possible. A higher level is activated by its first use.
+    /// </summary>
+    int BaselineFeatureLevel => 1;
+
+    /// <summary>
     /// Returns the feature level that a command requires. Until the group has activated that level, the command fails with
     /// <see cref="OfflineReason.UpgradePending"/>.
     /// </summary>

@@ -49,7 +49,7 @@ internal sealed partial class GroupDriver
                 return "its history conflicts with another one, which must be resolved first";
 
             // The rollback first discards this member's copy of the data, which the group tolerates only if no other voter has failed.
-            if (!isRecovery && !_core.Voters.All(gate.IsConnectedWithHistorySupport))
+            if (!isRecovery && !_core.Voters.All(gate.IsConnected))
                 return "not all of its voters are connected";
             result = start(gate, _core, _effects.Current);
             return null;

@@ -130,8 +130,6 @@ internal sealed partial class GroupDriver : IBondObserver
 
     PeerId? IBondObserver.Leader => _core.Leader;
 
-    bool IBondObserver.IsResized => _core.IsResized; // earlier releases cannot read the log after a change of the voter count
-
     public void Start()
     {
         _context.Metrics.RecordJoined();
@@ -159,10 +157,10 @@ internal sealed partial class GroupDriver : IBondObserver
         Invariant.Holds(_loop.IsCurrent);
         _context.ClockSampler?.OnBondUp(bond); // the sampler compares the members' wall clocks
 
-        // The extension is the part of the peer's handshake that the Rust implementation lacks. Its traits include capability flags.
+        // The extension is the part of the peer's handshake that the Rust implementation lacks.
         var extension = bond.Extension;
         var isVoter = extension?.Role == GroupRole.Voter && _context.Options.Safety.AllowsVoter(bond.PeerId);
-        if (Gate is { } gate && !gate.Admit(bond.Number, bond.Member, isVoter, extension?.History, _context.Now, _effects.Current))
+        if (Gate is { } gate && !gate.Admit(bond.Number, bond.Member, isVoter, extension!.History!, _context.Now, _effects.Current)) // see HasRequiredExtension
             return;
         var traits = extension?.Traits ?? BondTraits.None;
         if (bond.SharedHeartbeat is not null)

@@ -80,7 +80,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public TimeSpan? FinalSnapshotDeadline { get; set; }
 
     /// <summary>The digest of <c>RestoreFrom</c> that other members are told, or null.</summary>
-    public UniqueId? RestoreSource => Options.SharesRestoreSource ? BackupPort?.RestoreSource : null;
+    public UniqueId? RestoreSource => BackupPort?.RestoreSource;
 
     /// <inheritdoc cref="NetworkOptions.QuorumHoldTime"/>
     public TimeSpan? QuorumHoldTime { get; init; }

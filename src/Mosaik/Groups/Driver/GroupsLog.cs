@@ -76,8 +76,7 @@ internal static partial class GroupsLog
     [LoggerMessage(4029, LogLevel.Warning,
         "Group {Group:N}: member {Peer:N} has reached its limit of group connections from this node, so this node "
         + "cannot connect to it and will not become leader on its own. This passes by itself if hundreds of groups "
-        + "are starting at once, especially on a slow disk. If it lasts, share fewer groups with that member, or update it if it "
-        + "runs an earlier version of Mosaik, which accepts 256 per peer.", EventName = "NoRoom")]
+        + "are starting at once, especially on a slow disk. If it lasts, share fewer groups with that member.", EventName = "NoRoom")]
     public static partial void ConnectionLimitReached(ILogger logger, GroupId group, PeerId peer);
 
     [LoggerMessage(4031, LogLevel.Debug, "Group {Group:N}: started an election in term {Term}.")]
@@ -157,11 +156,6 @@ internal static partial class GroupsLog
 
     [LoggerMessage(4230, LogLevel.Information, "Group {Group:N}: the voter count was changed to {Voters} at {Index}.", EventName = "Resized")]
     public static partial void VoterCountChanged(ILogger logger, GroupId group, int voters, LogIndex index);
-
-    [LoggerMessage(4231, LogLevel.Warning,
-        "Group {Group:N}: refused {Peer:N}, because the voter count of this group was changed and the peer's version of Mosaik cannot read " +
-        "such a group. Update the peer.")]
-    public static partial void OutdatedMember(ILogger logger, GroupId group, PeerId peer);
 
     [LoggerMessage(4330, LogLevel.Information,
         "Group {Group:N} could not write its file 'voters'. After a restart, this node may not know the names of missing voters.")]

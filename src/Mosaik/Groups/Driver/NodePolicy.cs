@@ -43,6 +43,9 @@ internal sealed record NodePolicy
     /// <summary>Decides whether a test returns a completed job to its queue, as a crash before the completion does. Null outside such a test.</summary>
     public Func<(string Queue, string ConsumerGroup, long Number), bool>? ShouldRedeliver { get; init; }
 
+    /// <summary>Whether a test makes the node activate feature levels only at their first use, as 0.3 does.</summary>
+    public bool SkipsBaselineLevels { get; init; }
+
     /// <summary>Whether the application has promised not to modify the values of local reads, so that even a database shares them.</summary>
     public bool AllowsSharedValues { get; init; }
 

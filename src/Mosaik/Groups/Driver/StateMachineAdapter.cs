@@ -70,6 +70,9 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     /// <remarks>An application's group supports the level that allows sealing, so that a later release can migrate it.</remarks>
     public int MaxFeatureLevel => (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? (_builtIn is null && Machine is not NoOp ? ConfigEntry.SealLevel : 1);
 
+    /// <inheritdoc cref="IFeatureLevels{TCommand}.BaselineFeatureLevel"/>
+    public int BaselineFeatureLevel => (Machine as IFeatureLevels<TCommand>)?.BaselineFeatureLevel ?? 1;
+
     public GroupId GroupId => _context?.GroupId ?? default;
 
     /// <summary>Records applied entries while tracing is enabled.</summary>
@@ -320,10 +323,10 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     public void OnSnapshotLoaded(LogCursor position) => _context?.ChangeFeed?.Restart(position);
 
-    public StateHasher? CaptureState(bool hasHadLegacyPeer)
+    public StateHasher? CaptureState(bool hasHadRustPeer)
     {
         if (_builtIn is not null)
-            return hasHadLegacyPeer ? null : StateHasher.ForBuiltIn(_builtIn);
+            return hasHadRustPeer ? null : StateHasher.ForBuiltIn(_builtIn);
         return _context is { } context && ApplicationHashes.CanHash(Machine)
             ? ApplicationHashes.Capture(Machine, error => GroupsLog.StateNotHashed(context.Logger, error, GroupId))
             : null;

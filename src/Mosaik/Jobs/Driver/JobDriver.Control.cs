@@ -8,7 +8,7 @@ namespace Mosaik.Jobs.Driver;
 // Inspects and manages the jobs of a work queue without knowing their payload type. Reads use the local replica, and changes go through Raft.
 //
 // Administrative requests have two wire formats. QueueOperation is the original format, and is used here for dead letters. JobControl was
-// added in version 2 of the queue's command set (feature level 2), which the queue activates on first use.
+// added in version 2 of the queue's command set (feature level 2).
 //
 // A parameter named group is a consumer group, and null selects all of them. A jobNumber is assigned by the queue, and 0 selects all jobs.
 // An id is the optional string that the application has given a job. An int result is the number of affected jobs, or a JobReply code.

@@ -87,7 +87,7 @@ internal sealed partial class JobDriver
                 "schedule-overdue", FindingLevel.Degraded, $"A schedule of {queue} is more than five minutes late.",
                 $"Late schedules: {overdueCount}. The queue is full, the payload factory throws, or no running node has the declaration and its time zone.",
                 "The scheduled jobs are not enqueued.",
-                $"See 'mosaik jobs schedules list {(Options.Secret is null ? Name : "QUEUE")}' and log event 5505. Remove the schedules of retired services.");
+                $"See 'mosaik jobs schedules list {CommandAdvice.FormatArguments(Options.Secret is null ? Name : "QUEUE")}' and log event 5505. Remove the schedules of retired services.");
         }
 
         if (conflictingCount > 0)

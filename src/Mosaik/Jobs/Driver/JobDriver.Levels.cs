@@ -5,8 +5,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// A feature level is a version of the work queue's command format. A queue starts at level 1. Once level 2 (JobLimits.ControlLevel) is
-// active, the library can no longer be downgraded. That level is therefore activated only when a call first needs it.
+// A feature level is a version of the work queue's command format. The leader activates all levels by itself, but a queue remains at
+// level 1 while a node with 0.3 leads, or while the activation is postponed. A call that needs level 2 (JobLimits.ControlLevel) then requests it.
 //
 // _session batches this node's calls into Raft commands. Calls that need level 2 are kept out of it until the activation ends, so that a
 // failed activation does not fail other calls.
@@ -16,6 +16,9 @@ internal sealed partial class JobDriver
 
     private PendingLevelActivation? _activation;
     private TimeSpan _nextLevelRequestAt;
+
+    /// <summary>Whether the group accepts commands of level 2. The replica reaches that level with the first such command.</summary>
+    public bool IsLevelTwoActive => Group.When.Status.Current.Core.ActiveLevel >= JobLimits.ControlLevel;
 
     /// <summary>Activates feature level 2, and waits until the local replica has every change that completed before this call.</summary>
     public async ValueTask ActivateFeatureLevelAndCatchUpAsync(CancellationToken cancellationToken) =>
@@ -30,7 +33,7 @@ internal sealed partial class JobDriver
     {
         if (_activation is null)
         {
-            if (!call.RequiresLevelTwo || Group.When.Status.Current.Core.ActiveLevel >= JobLimits.ControlLevel)
+            if (!call.RequiresLevelTwo || IsLevelTwoActive)
                 return false;
             var activation = _activation = new PendingLevelActivation([], new(StringComparer.Ordinal));
             _ = Context.Scheduler.Start(() => SubmitDeferredAsync(activation)); // the task reports its errors through the calls

@@ -10,6 +10,9 @@ namespace Mosaik.Jobs.Driver;
 // Receives batches from transactional outboxes, and searches the outboxes on this node for job control (docs/protocol/outbox.md).
 internal sealed partial class JobDriver
 {
+    /// <summary>Serializes the outbox row that cancels a job. The queue accepts it after <see cref="ActivateCancellationsAsync"/>.</summary>
+    public static byte[] EncodeCancellation(string id) => PreparedJob.CreateCancellation(ValidateId(id)).Encode();
+
     /// <inheritdoc cref="QueueReplicaCore.Predict"/>
     public (int Reply, long Growth) Predict(RowSummary row, long precedingBytes)
     {
@@ -37,7 +40,7 @@ internal sealed partial class JobDriver
     /// <summary>Forwards placeholders for jobs with one id, and cancels that id in the same command. Returns the number of canceled jobs.</summary>
     /// <remarks>
     /// A full queue would reject the batch. The command therefore first enqueues one placeholder into the handlers' reserve, which turns
-    /// the rows into duplicates. This needs no new feature level, so a cancellation works during an upgrade and prevents no rollback.
+    /// the rows into duplicates. This needs only feature level 2.
     /// </remarks>
     public async ValueTask<int> ForwardAndCancelAsync(OutboxBatch batch, PreparedJob placeholder, string id, CancellationToken cancellationToken)
     {
@@ -61,7 +64,7 @@ internal sealed partial class JobDriver
             await ActivateFeatureLevelAndCatchUpAsync(cancellationToken).ConfigureAwait(false);
         List<(OutboxLane, RowSummary)> rows = [];
         ExceptionDispatchInfo? failure = null;
-        var lanes = NodeOutboxes.Of(Context).GetLanes(this, isJobUnknown: Read(replica => replica.Ids.Find(id) is null));
+        var lanes = NodeOutboxes.Of(Context).GetLanes(this);
         foreach (var (lane, search) in lanes.ConvertAll(item => (item, item.FindAsync(this, id, cancellationToken).AsTask())))
         {
             try

@@ -19,7 +19,7 @@ internal sealed partial class JobDriver
     {
         var admission = new AdmissionSettings(Options.MaxBytes, (long)Options.DeduplicationWindow.TotalMilliseconds, [.. Options.ConsumerGroups]);
         if (isCopy)
-            LogCopyPaused(Logger, Name);
+            LogCopyPaused(Logger, Name, CommandAdvice.FormatArguments(Name));
         lock (SyncRoot)
         {
             foreach (var (receipt, rows) in missingBatches)
@@ -39,8 +39,8 @@ internal sealed partial class JobDriver
     }
 
     [LoggerMessage(9170, LogLevel.Warning,
-        "Work queue \"{Queue}\" was restored from the backup of another network, so it is paused. To run its jobs and schedules, use 'mosaik jobs resume {Queue}'.")]
-    private static partial void LogCopyPaused(ILogger logger, string queue);
+        "Work queue \"{Queue}\" was restored from the backup of another network, so it is paused. To run its jobs and schedules, use 'mosaik jobs resume {QueueArgument}'.")]
+    private static partial void LogCopyPaused(ILogger logger, string queue, string queueArgument);
 
     [LoggerMessage(9171, LogLevel.Warning, "Work queue \"{Queue}\" was restored, but may lack jobs or have jobs of lost transactions: {Reason}.")]
     private static partial void LogRestoreMismatch(ILogger logger, string queue, string reason);
@@ -52,7 +52,7 @@ internal sealed partial class JobDriver
             yield return new(
                 "copy-paused", FindingLevel.Notice, $"The copy of {queue} is paused.", "The queue was restored from the backup of a network with another name.",
                 "Its jobs and schedules do not run, and neither do the jobs from outboxes.",
-                $"Remove unwanted jobs with 'mosaik jobs remove', and then run 'mosaik jobs resume {(Options.Secret is null ? Name : "QUEUE")}'.");
+                $"Remove unwanted jobs with 'mosaik jobs remove', and then run 'mosaik jobs resume {CommandAdvice.FormatArguments(Options.Secret is null ? Name : "QUEUE")}'.");
         }
 
         if (_restoreMismatch is not null)

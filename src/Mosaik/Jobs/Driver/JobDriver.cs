@@ -119,6 +119,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         lock (SyncRoot)
         {
             _session.SetSoleMember(IsSoleMember);
+            _session.IsLevelTwoActive = IsLevelTwoActive;
             if (Context.Policy.ApplicationTime is not null)
                 _session.ObserveTime(QuorumUnixTimeMs); // ApplicationTime is a test clock, whose jumps can make delayed jobs due
             _session.IsSuspended = isReady is null or false;
@@ -144,8 +145,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         }
         catch (GroupOfflineException error) when (error.Reason == OfflineReason.UpgradePending && command.Extension is not null)
         {
-            // A restore or recovery has returned the queue to a lower feature level. The command has no reply, so its requests fail, and
-            // the next command has the format of the restored level.
+            // A recovery, or a restore by an earlier release, has returned the queue to a lower feature level. The command has no reply,
+            // so its requests fail, and the next command has the format of the restored level.
         }
 
         lock (SyncRoot)
@@ -220,6 +221,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         public UniqueId Signature => driver.Identity.Signature;
 
         public int MaxFeatureLevel => JobLimits.MaxFeatureLevel;
+
+        public int BaselineFeatureLevel => JobLimits.BaselineFeatureLevel;
 
         public long? StateBytes => driver.Read(static replica => replica.Bytes);
 

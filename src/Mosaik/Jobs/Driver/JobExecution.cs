@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Collections;
+using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Jobs.Protocol;
@@ -71,7 +72,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         if (outcome == Outcome.DeadLetter)
         {
             _failure = ("dead_letter", JobText.Truncate(error, JobLimits.MaxErrorLength));
-            JobsLog.DeadLetter(driver.Logger, null, driver.Name, Job.Number, ConsumerGroup, Job.CountFailedAttempts() + 1);
+            JobsLog.DeadLetter(driver.Logger, null, driver.Name, Job.Number, ConsumerGroup, Job.CountFailedAttempts() + 1, CommandAdvice.FormatArguments(driver.Name));
         }
 
         return settleTask;
@@ -234,7 +235,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     private AttemptResult MoveToDeadLetters(Exception error)
     {
-        JobsLog.DeadLetter(driver.Logger, error, driver.Name, Job.Number, ConsumerGroup, Job.CountFailedAttempts() + 1);
+        JobsLog.DeadLetter(driver.Logger, error, driver.Name, Job.Number, ConsumerGroup, Job.CountFailedAttempts() + 1, CommandAdvice.FormatArguments(driver.Name));
         return new(Outcome.DeadLetter, Error: JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
     }
 

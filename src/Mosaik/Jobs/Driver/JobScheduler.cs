@@ -15,8 +15,8 @@ namespace Mosaik.Jobs.Driver;
 /// or declared in code by <c>AddRecurringJob</c>, with a factory for the payloads. If a new release omits a declared schedule, the schedule
 /// is retired: it stays stored, but is no longer visible to the application.</para>
 /// <para>The queue has an old and a new command format, levels 1 and 2. An administrative request is an "operation" at level 1, and a
-/// "control" at level 2. After the first level 2 command, the library cannot be downgraded. Planned changes therefore use level 1 if
-/// possible. Explicit calls, such as a pause, need level 2.</para>
+/// "control" at level 2. Until the group has activated level 2, planned changes use level 1, so that schedules run while a voter is
+/// missing. Explicit calls, such as a pause, need level 2.</para>
 /// </remarks>
 internal sealed class JobScheduler(JobDriver driver)
 {
@@ -189,7 +189,7 @@ internal sealed class JobScheduler(JobDriver driver)
     /// <summary>Repeats a compare-and-swap until it succeeds. Returns false if <paramref name="plan"/> returns no change.</summary>
     private async ValueTask<bool> UpdateAsync(string name, Func<StoredSchedule?, ScheduleChange?> plan, CancellationToken cancellationToken)
     {
-        // Bring the local replica up to date. The no-op has level 1, so that a call with a mistyped name does not activate level 2.
+        // Bring the local replica up to date. The no-op has level 1, so that a call with a mistyped name waits for no activation.
         await driver.ExecuteOperationAsync(RequestQueue.NoOpOperation, cancellationToken).ConfigureAwait(false);
         while (plan(ReadSchedules().ByName.GetValueOrDefault(name)) is { } change)
         {
@@ -215,11 +215,10 @@ internal sealed class JobScheduler(JobDriver driver)
         {
             if (change is { RunAt: > 0, Value.Job: null }) // a run of a declared schedule, which needs a payload
                 change = change with { Job = declaration?.CreateJob?.Invoke(declaration.Cron.ToLocalTime(change.RunAt)) };
-            if (schedules.ExceedsLevelOneCapacity(change) && driver.Context.LogLimiter.ShouldLog(nameof(JobsLog.ScheduleRecordsExhausted), out _))
-                JobsLog.ScheduleRecordsExhausted(driver.Logger, driver.Name);
 
             // At level 1, a run is written as a job, and any other change as an operation. Two nulls mean that the change needs level 2.
-            var reply = schedules.ToLevelOne(change, driver.QuorumUnixTimeMs, driver.Group.Time.NextTimestamp) switch
+            var levelOneRequest = driver.IsLevelTwoActive ? default : schedules.ToLevelOne(change, driver.QuorumUnixTimeMs, driver.Group.Time.NextTimestamp);
+            var reply = levelOneRequest switch
             {
                 ({ } job, _) => driver.EnqueueAsync(job, change.Job?.Details ?? default, CancellationToken.None),
                 (_, { } operation) => driver.ExecuteOperationAsync(operation, CancellationToken.None),

@@ -15,8 +15,8 @@ internal static partial class JobsLog
 
     [LoggerMessage(5501, LogLevel.Error,
         "Work queue {Queue}: job {Job} is a dead letter in consumer group {ConsumerGroup} after attempt {Attempt}, and will not run again. "
-        + "Inspect it with 'mosaik jobs dead {Queue}', then requeue or remove it.")]
-    public static partial void DeadLetter(ILogger logger, Exception? error, string queue, long job, string consumerGroup, int attempt);
+        + "Inspect it with 'mosaik jobs dead {QueueArgument}', then requeue or remove it.")]
+    public static partial void DeadLetter(ILogger logger, Exception? error, string queue, long job, string consumerGroup, int attempt, string queueArgument);
 
     [LoggerMessage(5502, LogLevel.Warning,
         "Work queue {Queue}: this release cannot deserialize job {Job} or has no handler for it, and has returned it for another worker. "
@@ -49,11 +49,6 @@ internal static partial class JobsLog
         "Work queue {Queue}: consumer group {ConsumerGroup} completes its remaining jobs of the type {Type} without running them, "
         + "because the group received them before it had a subscription, and does not subscribe to that type.")]
     public static partial void TypeSkipped(ILogger logger, string queue, string consumerGroup, string type);
-
-    [LoggerMessage(9125, LogLevel.Warning,
-        "Work queue {Queue} activates feature level 2, because level 1 has no space for more changes to recurring jobs. "
-        + "Library versions without that level can then no longer open the queue.")]
-    public static partial void ScheduleRecordsExhausted(ILogger logger, string queue);
 
     [LoggerMessage(9126, LogLevel.Warning,
         "Work queue {Queue}: a job of the type {Type} was dropped, because no consumer group subscribed to that type. "

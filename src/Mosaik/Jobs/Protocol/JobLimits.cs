@@ -4,6 +4,7 @@ namespace Mosaik.Jobs.Protocol;
 internal static class JobLimits
 {
     public const int MaxFeatureLevel = 3; // the newest version of the state machine's command set
+    public const int BaselineFeatureLevel = 3; // the newest version that the previous release supports
     public const int ControlLevel = 2, CancellationLevel = 3; // the levels that job control and the cancellations in outboxes need
     public const int MaxPayloadBytes = 1024 * 1024;
     public const int MaxNameLength = 64;

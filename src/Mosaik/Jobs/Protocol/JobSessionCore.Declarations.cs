@@ -60,7 +60,7 @@ internal sealed partial class JobSessionCore
     private void RemoveFulfilledDeclarations(JobCommand executedCommand)
     {
         _hasCaughtUp = true;
-        if (_declarations.Count == 0 || (Replica.FeatureLevel > 1 && FindChangedSubscriptions() is not null))
+        if (_declarations.Count == 0 || (UsesLevelTwo && FindChangedSubscriptions() is not null))
             return;
         _declarations.RemoveAll(declaration => _workers.Exists(worker => worker.Offer.Group == declaration.Group)
             && executedCommand.WorkerHeartbeat.Offers.Any(offer => offer.Group == declaration.Group));

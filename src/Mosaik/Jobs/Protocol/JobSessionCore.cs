@@ -49,8 +49,11 @@ internal sealed partial class JobSessionCore
 
     public JobEffects Effects { get; } = new();
 
+    /// <summary>Whether the queue's group has activated feature level 2.</summary>
+    public bool IsLevelTwoActive { get; set; }
+
     /// <summary>Whether a local worker's subscription cannot be sent until feature level 2 (the newer command format) is active.</summary>
-    public bool IsAwaitingLevelTwo => Replica.FeatureLevel == 1 && _workers.Exists(static worker => worker.Subscription is not null);
+    public bool IsAwaitingLevelTwo => !UsesLevelTwo && _workers.Exists(static worker => worker.Subscription is not null);
 
     /// <summary>
     /// The time at which this process next has a command to send. On the leader, an expiring lease or a delayed job that becomes due also
@@ -67,7 +70,7 @@ internal sealed partial class JobSessionCore
             var localProcess = Replica.FindProcess(_sessionId);
             if (_attemptsToSettle.Count > 0 || MustCatchUp || !GetOffers().SequenceEqual(localProcess?.Heartbeat.Offers ?? []))
                 return TimeSpan.Zero;
-            if (Replica.FeatureLevel > 1 && FindChangedSubscriptions() is not null)
+            if (UsesLevelTwo && FindChangedSubscriptions() is not null)
                 return TimeSpan.Zero;
             var next = Min(_requests.GetNextSendTime(Replica), localProcess is null ? TimeSpan.MaxValue : GetRenewalTime(localProcess));
             if (_leaderSince is null)
@@ -83,6 +86,8 @@ internal sealed partial class JobSessionCore
             return Replica.Processes.Select(GetExpirationTime).Append(next).Min();
         }
     }
+
+    private bool UsesLevelTwo => IsLevelTwoActive || Replica.FeatureLevel > 1;
 
     /// <summary>Records whether this process is the only possible member. Its lease then survives any pause, such as a breakpoint.</summary>
     public void SetSoleMember(bool isSoleMember) => _leases.SoleHolder = isSoleMember ? _sessionId : null;
@@ -145,7 +150,7 @@ internal sealed partial class JobSessionCore
 
         // The extension (the fields of feature level 2) is built before the jobs, so that a concurrent cancellation can never leave a job
         // without the details that the extension holds for it.
-        var extension = Replica.FeatureLevel > 1 || _requests.BatchRequiresLevelTwo ? _requests.BuildExtension(FindChangedSubscriptions()) : null;
+        var extension = UsesLevelTwo || _requests.BatchRequiresLevelTwo ? _requests.BuildExtension(FindChangedSubscriptions()) : null;
         _inFlightCommand = new JobCommand(
             Replica.Sessions.CreateCommandNumber(_sessionId, ++_lastCommandNumber),
             new WorkerHeartbeat(NodeName, _lastRenewalTicks, LeaseMs, [.. GetOffers()]),
@@ -216,7 +221,7 @@ internal sealed partial class JobSessionCore
         foreach (ref var settlement in settlements.AsSpan())
         {
             settlement = ReturnIfDiscarded(settlement);
-            if (Replica.FeatureLevel == 1 && settlement.Outcome == Outcome.Discarded)
+            if (!UsesLevelTwo && settlement.Outcome == Outcome.Discarded)
                 settlement = settlement with { Outcome = Outcome.DeadLetter }; // level 1 cannot discard a failed job
             if (settlement is { Outcome: not Outcome.DeadLetter, Error.Length: > MaxRetryErrorLength })
                 settlement = settlement with { Error = JobText.Truncate(settlement.Error, MaxRetryErrorLength) };

@@ -42,7 +42,11 @@ internal sealed class DashboardPage
         return name is "127.0.0.1" or "[::1]" || name.Equals("localhost", StringComparison.OrdinalIgnoreCase);
     }
 
-    public static byte[] EncodeServerSentEvent(string message) => Encoding.UTF8.GetBytes($"data: {message}\n\n");
+    /// <summary>
+    /// Encodes a message of the feed. The event's name identifies the format, because a page can reach another release during a rolling update.
+    /// The page ignores other events, and reports a lost connection instead of misreading them.
+    /// </summary>
+    public static byte[] EncodeServerSentEvent(string message) => Encoding.UTF8.GetBytes($"event: status\ndata: {message}\n\n");
 
     private static string FormatCspHash(string content) => $"'sha256-{Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(content)))}'";
 

@@ -121,19 +121,9 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
 
         foreach (var peer in selectedPeers.Where(peer => !_pollers.ContainsKey(peer.Id)))
         {
-            var poller = new StatusPoller(_node, peer.Id, Timing, static () => new StatusRequest(StatusDepth.Name), OnReport);
+            var poller = new StatusPoller(_node, peer.Id, Timing, static () => new StatusRequest(StatusDepth.Name), report => peerNames.Update(report.Peer, report.Name));
             _pollers[peer.Id] = (poller, peer.StartedAt);
             poller.Start();
         }
-    }
-
-    /// <summary>
-    /// Caches the peer's name, and returns whether to keep the connection open. A report without a name comes from an older Mosaik version,
-    /// which accepts only a few status connections. The connection to such a peer is closed to leave capacity for watchers.
-    /// </summary>
-    private bool OnReport(NodeFigures report)
-    {
-        peerNames.Update(report.Peer, report.Name);
-        return report.Name.Length > 0;
     }
 }

@@ -14,9 +14,9 @@ namespace Mosaik.Monitoring.Driver;
 /// <param name="peer">The peer to poll.</param>
 /// <param name="timing">The intervals and the timeout.</param>
 /// <param name="createRequest">Creates the next request.</param>
-/// <param name="onReport">Receives each status report (<see cref="NodeFigures"/>), and returns whether to keep the connection open.</param>
+/// <param name="onReport">Receives each status report (<see cref="NodeFigures"/>).</param>
 internal sealed class StatusPoller(
-    LocalNode node, PeerId peer, PollTiming timing, Func<StatusRequest> createRequest, Func<NodeFigures, bool> onReport) : IDisposable
+    LocalNode node, PeerId peer, PollTiming timing, Func<StatusRequest> createRequest, Action<NodeFigures> onReport) : IDisposable
 {
     // QUIC error codes. The last two are TLS alerts.
     private const ulong ConnectionRefused = 0x02, BadCertificate = 0x12a, NoApplicationProtocol = 0x178;
@@ -133,10 +133,8 @@ internal sealed class StatusPoller(
                 while (true)
                 {
                     var report = await _client.RequestAsync(link, createRequest(), HealthExchange?.Offer, token).ConfigureAwait(false);
-                    var keepOpen = onReport(report);
+                    onReport(report);
                     OnResponse(hasNoStatus: false, link.Connection.RemoteAddress, link.Rtt);
-                    if (!keepOpen)
-                        return timing.ReconnectInterval;
                     if (timing.Interval >= StatusClient.MaxIdleTime)
                         return timing.Interval; // the connection may not stay idle that long
                     await _client.DelayAsync(timing.Interval, token).ConfigureAwait(false);
@@ -189,7 +187,7 @@ internal sealed class StatusPoller(
 
 /// <summary>The timing of a <see cref="StatusPoller"/>.</summary>
 /// <param name="Interval">The delay between a response and the next request.</param>
-/// <param name="ReconnectInterval">The delay for peers that need a new connection for each request.</param>
+/// <param name="ReconnectInterval">The delay for peers that respond without a usable report.</param>
 /// <param name="Timeout">The response time after which a peer is considered unresponsive.</param>
 /// <param name="Patience">See <see cref="WatchSettings.Patience"/>.</param>
 internal sealed record PollTiming(TimeSpan Interval, TimeSpan ReconnectInterval, TimeSpan Timeout, TimeSpan Patience = default);

@@ -263,11 +263,10 @@ internal sealed class Watcher : IAsyncDisposable
             return new StatusRequest(StatusDepth.Details, PeerConnectionTestDuration, _core.GetLastEventSequence(peer));
     }
 
-    private bool OnReport(NodeFigures report)
+    private void OnReport(NodeFigures report)
     {
         lock (_lock)
             _core.OnReport(report, _node.Now);
-        return true; // tells the poller to keep its connection open
     }
 
     private sealed class PolledPeer(StatusPoller poller, PeerEntry entry)

@@ -108,7 +108,7 @@ internal sealed class AddressFinder(
         }
         catch (Exception e) when (e is TransportException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
         {
-            return null; // the peer runs an older release or Rust mosaik, or is unreachable
+            return null; // the peer runs Rust mosaik, or is unreachable
         }
     }
 }

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Text;
 using Org.BouncyCastle.Crypto.Digests;
 
@@ -11,8 +10,7 @@ namespace Mosaik.Primitives;
 /// <remarks>
 /// This class is not thread-safe. To hash a single input, use <see cref="UniqueId.Hash(ReadOnlySpan{byte})"/>.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Blake3Hasher
+internal sealed class Blake3Hasher
 {
     [ThreadStatic]
     private static Blake3Digest? ThreadDigest;
@@ -34,11 +32,7 @@ public sealed class Blake3Hasher
     /// </summary>
     /// <param name="text">The string.</param>
     /// <returns>This hasher.</returns>
-    public Blake3Hasher Append(string text)
-    {
-        ArgumentNullException.ThrowIfNull(text);
-        return Append(Encoding.UTF8.GetBytes(text));
-    }
+    public Blake3Hasher Append(string text) => Append(Encoding.UTF8.GetBytes(text));
 
     /// <summary>Writes the hash and resets the hasher for reuse.</summary>
     /// <param name="destination">Receives 32 bytes.</param>

@@ -63,15 +63,6 @@ public sealed class SecretKey : IEquatable<SecretKey>
         return FromId(UniqueId.From(SettingText.Read(text)));
     }
 
-    /// <summary>
-    /// Derives a key from a string. This is an alias of <see cref="FromText"/> that matches the method name on group
-    /// keys.
-    /// </summary>
-    /// <inheritdoc cref="FromText" path="/exception"/>
-    /// <param name="secret">The secret string. Anyone who can guess it can impersonate the node.</param>
-    /// <returns>The key.</returns>
-    public static SecretKey FromSecret(string secret) => FromText(secret);
-
     /// <summary>Generates a new key with the operating system's cryptographic random number generator.</summary>
     /// <returns>The key.</returns>
     public static SecretKey Generate() => Random(RandomSource.Cryptographic);

@@ -136,7 +136,7 @@ public readonly partial record struct UniqueId : IEquatable<UniqueId>, IComparab
     /// <summary>Creates an id from the result of an incremental hash computation.</summary>
     /// <param name="hasher">The hasher, which is reset for reuse.</param>
     /// <returns>The hash.</returns>
-    public static UniqueId FromHasher(Blake3Hasher hasher)
+    internal static UniqueId FromHasher(Blake3Hasher hasher)
     {
         ArgumentNullException.ThrowIfNull(hasher);
         Span<byte> raw = stackalloc byte[Length];

@@ -134,8 +134,7 @@ internal sealed partial class GroupQuota
 
             var growth = GetGrowth(member);
             var memberQuota = GetFreeCapacity(member, report.Memory, report.Disk, growth);
-            if (member.HandlesFullDisk && memberQuota.IsDisk && memberQuota.FreeBytes < tightestQuota.FreeBytes
-                && HasQuorumWithMoreDisk(GetFreeDiskBytes(member)))
+            if (memberQuota.IsDisk && memberQuota.FreeBytes < tightestQuota.FreeBytes && HasQuorumWithMoreDisk(GetFreeDiskBytes(member)))
                 memberQuota = GetFreeCapacity(member, report.Memory, new Usage(UsedBytes: 0, Usage.Unlimited), growth);
             if (memberQuota.FreeBytes < tightestQuota.FreeBytes)
                 tightestQuota = memberQuota;

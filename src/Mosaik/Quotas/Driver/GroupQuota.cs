@@ -159,7 +159,6 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
     {
         CanVote = CanVote(bond),
         IsDurableVoter = bond.Extension?.StartId is not null && _voters.Contains(bond.Member), // only a member with a disk has a start id
-        HandlesFullDisk = bond.AnswersLagProbes, // every release has both or neither
         Name = bond.Extension?.Profile.Name,
     };
 
@@ -174,7 +173,7 @@ internal sealed partial class GroupQuota(GroupContext context, NodeBudget budget
     {
         null => null,
         var entry when ReferenceEquals(entry, previous?.Entry) => previous,
-        var entry => MemberUsage.FromPeerEntry(entry, context.GroupId) with { CanVote = member.CanVote, HandlesFullDisk = true, Name = $"{member.Peer:N}" },
+        var entry => MemberUsage.FromPeerEntry(entry, context.GroupId) with { CanVote = member.CanVote, Name = $"{member.Peer:N}" },
     };
 
     private MemberUsage? FindLeaderUsage()

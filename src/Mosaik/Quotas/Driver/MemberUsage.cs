@@ -17,9 +17,6 @@ internal sealed record MemberUsage(SignedPeerEntry Entry, UsageReport? Report, G
     /// <summary>Whether the member is in the committed voter set and stores the group on a disk.</summary>
     public bool IsDurableVoter { get; init; }
 
-    /// <summary>Whether the member becomes unready when only its disk is full. An earlier release would exceed its quota while ready.</summary>
-    public bool HandlesFullDisk { get; init; }
-
     /// <summary>The member's node name, if it is known.</summary>
     public string? Name { get; init; }
 

@@ -58,7 +58,7 @@ internal sealed class DirectoryProbe : IJournalReplayTarget
     {
     }
 
-    void IJournalReplayTarget.SetLineage(UniqueId? lineage, bool hasHadLegacyPeer)
+    void IJournalReplayTarget.SetLineage(UniqueId? lineage, bool hasHadRustPeer)
     {
     }
 

@@ -21,9 +21,9 @@ internal interface IJournalReplayTarget
 
     /// <summary>
     /// Reports two values used in Available mode. <paramref name="lineage"/> identifies the bootstrap that wrote the entries of term 1.
-    /// <paramref name="hasHadLegacyPeer"/> is true if the group has ever had a member without the .NET protocol extensions, such as a Rust node.
+    /// <paramref name="hasHadRustPeer"/> is true if the group has ever had a member without the .NET protocol extensions, such as a Rust node.
     /// </summary>
-    void SetLineage(UniqueId? lineage, bool hasHadLegacyPeer);
+    void SetLineage(UniqueId? lineage, bool hasHadRustPeer);
 
     /// <inheritdoc cref="HardState.KnownPeers"/>
     void SetKnownPeers(IReadOnlyList<PeerId> peers);

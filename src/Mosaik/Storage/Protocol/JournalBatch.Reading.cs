@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Storage.Protocol;
 
 // Parses the body of a stored write-ahead log batch. Besides log changes, it can hold the lineage (the id of the bootstrap that started the
-// log), whether the group has had a legacy (Rust) peer, and watermarks (the durable term and commit index reported by each member).
+// log), whether the group has had a Rust peer, and watermarks (the durable term and commit index reported by each member).
 internal sealed partial class JournalBatch
 {
     /// <summary>Replays the records of a body whose checksum the caller has verified. Returns false if the format is unknown.</summary>
@@ -69,10 +69,10 @@ internal sealed partial class JournalBatch
     private static bool TryReadLineage(ref PostcardReader reader, IJournalReplayTarget target)
     {
         var lineage = reader.ReadBool() ? reader.ReadId() : default(UniqueId?);
-        var hasHadLegacyPeer = reader.ReadBool();
+        var hasHadRustPeer = reader.ReadBool();
         if (!reader.IsValid())
             return false;
-        target.SetLineage(lineage, hasHadLegacyPeer);
+        target.SetLineage(lineage, hasHadRustPeer);
         return true;
     }
 

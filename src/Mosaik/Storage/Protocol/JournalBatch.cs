@@ -36,7 +36,7 @@ internal sealed partial class JournalBatch
         Entries = 1, // the first index, the term, the count, and each entry's bytes
         Truncate = 2, // the first index to remove
         Begin = 3, // the index and term of the snapshot after which the log continues
-        Lineage = 4, // the id of the bootstrap that started the log, and whether the group has had a legacy (Rust) peer
+        Lineage = 4, // the id of the bootstrap that started the log, and whether the group has had a Rust peer
         SetKnownPeers = 5, // the peers that this node waits for after a restart, if the group has no fixed voter set
         SetWatermarks = 6, // the durable term and commit index of each member, to detect a member that was restored from a stale copy
         Resized = 7, // a marker: the group's number of voters was changed
@@ -72,8 +72,8 @@ internal sealed partial class JournalBatch
     /// <summary>Adds the fields of Raft's persistent state that have changed, except those that the batch header stores.</summary>
     public void AddMetadata(in HardState state, in HardState previous)
     {
-        if (state.Lineage != previous.Lineage || state.HasHadLegacyPeer != previous.HasHadLegacyPeer)
-            Lineage(state.Lineage, state.HasHadLegacyPeer);
+        if (state.Lineage != previous.Lineage || state.HasHadRustPeer != previous.HasHadRustPeer)
+            Lineage(state.Lineage, state.HasHadRustPeer);
         if (!ReferenceEquals(state.KnownPeers, previous.KnownPeers) && !state.KnownPeers.SequenceEqual(previous.KnownPeers))
             SetKnownPeers(state.KnownPeers);
         if (!ReferenceEquals(state.Watermarks, previous.Watermarks) && !state.Watermarks.SequenceEqual(previous.Watermarks))
@@ -121,8 +121,8 @@ internal sealed partial class JournalBatch
     public void StartAfterSnapshot(LogCursor cursor) => _records.Add(new Record(Kind.Begin, cursor.Index, cursor.Term));
 
     /// <summary>Adds a <see cref="Kind.Lineage"/> record.</summary>
-    public void Lineage(UniqueId? lineage, bool hasHadLegacyPeer) =>
-        _records.Add(new Record(Kind.Lineage, Count: hasHadLegacyPeer ? 1 : 0, Lineage: lineage));
+    public void Lineage(UniqueId? lineage, bool hasHadRustPeer) =>
+        _records.Add(new Record(Kind.Lineage, Count: hasHadRustPeer ? 1 : 0, Lineage: lineage));
 
     /// <inheritdoc cref="IJournalReplayTarget.SetKnownPeers"/>
     public void SetKnownPeers(IReadOnlyList<PeerId> peers) => _knownPeers = peers;
@@ -168,7 +168,7 @@ internal sealed partial class JournalBatch
                     writer.WriteOption(record.Lineage is not null);
                     if (record.Lineage is { } lineage)
                         writer.WriteRaw(lineage.AsSpan());
-                    writer.WriteBool(record.HasHadLegacyPeer);
+                    writer.WriteBool(record.HasHadRustPeer);
                     break;
                 case Kind.Truncate:
                     record.Index.Write(ref writer);
@@ -223,12 +223,12 @@ internal sealed partial class JournalBatch
 
     /// <summary>
     /// One log change. In an Entries record, Index is the first index, and Count is the number of consecutive entries with the same term.
-    /// In a Lineage record, Count holds <see cref="HardState.HasHadLegacyPeer"/> as 0 or 1.
+    /// In a Lineage record, Count holds <see cref="HardState.HasHadRustPeer"/> as 0 or 1.
     /// </summary>
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Record(Kind Kind, LogIndex Index = default, Term Term = default, int Count = 0, UniqueId? Lineage = null)
     {
-        public bool HasHadLegacyPeer => Count > 0;
+        public bool HasHadRustPeer => Count > 0;
 
         public bool IsContinuedBy(LogIndex index, Term term) => Kind == Kind.Entries && Term == term && Index.Value + (ulong)Count == index.Value;
     }

@@ -86,8 +86,8 @@ internal sealed class RestoredLog : IJournalReplayTarget
         HardState = HardState.Empty with { Term = HardState.Term, Vote = HardState.Vote, CommitIndex = HardState.CommitIndex };
     }
 
-    public void SetLineage(UniqueId? lineage, bool hasHadLegacyPeer) =>
-        HardState = HardState with { Lineage = lineage, HasHadLegacyPeer = hasHadLegacyPeer };
+    public void SetLineage(UniqueId? lineage, bool hasHadRustPeer) =>
+        HardState = HardState with { Lineage = lineage, HasHadRustPeer = hasHadRustPeer };
 
     public void SetKnownPeers(IReadOnlyList<PeerId> peers) => HardState = HardState with { KnownPeers = peers };
 

@@ -20,11 +20,8 @@ internal interface IConnectionFraming
     /// </summary>
     /// <param name="link">The consumer's link.</param>
     /// <param name="backlog">The subscription's send queue, which also identifies it as a recipient.</param>
-    /// <param name="isAddressable">
-    /// Whether the consumer supports messages to selected recipients (<see cref="StreamHandshake.AddressingMarker"/>).
-    /// </param>
     /// <param name="preamble">Receives the connection's preamble messages.</param>
-    IFramedConnection Open(Link link, Backlog backlog, bool isAddressable, Queue<byte[]> preamble);
+    IFramedConnection Open(Link link, Backlog backlog, Queue<byte[]> preamble);
 }
 
 /// <summary>One connection of an <see cref="IConnectionFraming"/>.</summary>

@@ -144,13 +144,13 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// <summary>Completes when the link is closed and the channel has terminated.</summary>
     public ValueTask WhenClosedAsync(CancellationToken cancellationToken = default) => _closeCompletion.WaitAsync(cancellationToken);
 
-    /// <summary>Serves the consumer until either side closes. An addressable consumer supports messages to selected recipients.</summary>
-    public async Task RunAsync(bool isAddressable)
+    /// <summary>Serves the consumer until either side closes.</summary>
+    public async Task RunAsync()
     {
         try
         {
             Queue<byte[]> preamble = [];
-            _protocolHooks = _producer.Options.Framing?.Open(_link, Backlog, isAddressable, preamble);
+            _protocolHooks = _producer.Options.Framing?.Open(_link, Backlog, preamble);
             await ServeAsync(preamble).ConfigureAwait(false);
         }
         finally

@@ -135,14 +135,13 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     }
 
     // Serves one consumer until its subscription closes, or refuses it.
-    // isAddressable means that the consumer supports messages that are sent only to selected recipients.
-    public override async Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable)
+    public override async Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria)
     {
         CriteriaMatcher<T>? matcher = null;
         var refusal = ConsumerCount >= _options.MaxConsumers ? CloseCode.NoCapacity : CompileFilter(criteria, out matcher);
         if (refusal is null && _authorizationGate is not null && !_authorizationGate.TryEnter(peer))
             refusal = CloseCode.NotAllowed;
-        refusal ??= await ServeAuthorizedAsync(link, peer.Entry, requestedStreamId, criteria, matcher, isAddressable).ConfigureAwait(false);
+        refusal ??= await ServeAuthorizedAsync(link, peer.Entry, requestedStreamId, criteria, matcher).ConfigureAwait(false);
         if (refusal is { } code)
             await RefuseAsync(link, code).ConfigureAwait(false);
     }
@@ -411,7 +410,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
     /// <summary>Registers an authorized consumer and runs its subscription. Returns a close code if the consumer is refused.</summary>
     private async Task<CloseCode?> ServeAuthorizedAsync(
-        Link link, PeerEntry peer, StreamId requestedStreamId, Criteria criteria, CriteriaMatcher<T>? matcher, bool isAddressable)
+        Link link, PeerEntry peer, StreamId requestedStreamId, Criteria criteria, CriteriaMatcher<T>? matcher)
     {
         OutgoingSubscription<T> subscription;
         lock (_lock)
@@ -434,7 +433,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         if (_authorizationGate?.IsRevoked(link.RemoteId) == true)
             subscription.Revoke(); // revoked between the authorization and the registration
         ProcessSendQueue(); // the new backlog has space
-        await subscription.RunAsync(isAddressable).ConfigureAwait(false);
+        await subscription.RunAsync().ConfigureAwait(false);
         return null;
     }
 

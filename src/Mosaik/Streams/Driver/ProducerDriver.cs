@@ -40,10 +40,7 @@ internal abstract class ProducerDriver(StreamId streamId, StreamId? alias, Type 
     /// <param name="peer">The consumer's node.</param>
     /// <param name="requestedStreamId">The stream id that the consumer requested, which the response must repeat.</param>
     /// <param name="criteria">The consumer's filter.</param>
-    /// <param name="isAddressable">
-    /// Whether the consumer supports messages to selected recipients (<see cref="StreamHandshake.AddressingMarker"/>).
-    /// </param>
-    public abstract Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable);
+    public abstract Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria);
 
     /// <summary>Like <see cref="ServeAsync"/>, for a member of a shared subscription.</summary>
     public abstract Task ServeMemberAsync(Link link, PeerInfo peer, StreamId requestedStreamId, SharingRequest request);

@@ -65,9 +65,9 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         {
             peer = new PeerInfo(peer.Entry, context.Discovery.PreviewSmoothedRtt(peer.Id, inbound.Connection.Rtt));
 
-            // A broadcast listener appends this marker if it tolerates gaps in the sequence numbers.
-            var canSkipMessagesForOtherNodes = sharing is null && payload.Span[StreamHandshake.Size..].StartsWith(StreamHandshake.AddressingMarker);
-            using var slot = context.Limits.TryAcquire(peer.Id, isInbound: true, isBroadcast: canSkipMessagesForOtherNodes, out var limit);
+            // Only a broadcast listener appends this marker.
+            var isBroadcast = sharing is null && payload.Span[StreamHandshake.Size..].StartsWith(StreamHandshake.AddressingMarker);
+            using var slot = context.Limits.TryAcquire(peer.Id, isInbound: true, isBroadcast, out var limit);
             if (slot is null)
             {
                 context.Discovery.Driver.Node.Links.OnRefused("too many connections", peer.Id, link.Alpn, limit);
@@ -79,7 +79,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
             if (sharing is not null)
                 await producer.ServeMemberAsync(link, peer, requestedStreamId, sharing).ConfigureAwait(false);
             else
-                await producer.ServeAsync(link, peer, requestedStreamId, criteria, canSkipMessagesForOtherNodes).ConfigureAwait(false);
+                await producer.ServeAsync(link, peer, requestedStreamId, criteria).ConfigureAwait(false);
         }
         else
         {

@@ -24,6 +24,8 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
     // Level 2 of a database has no command. It lets the group rewind its clock.
     public int MaxFeatureLevel => driver.IsDatabase ? IndexDefinition.KeyMemberLevel : TableCommand.RangeLevel;
 
+    public int BaselineFeatureLevel => driver.IsDatabase ? 3 : 4; // the highest levels of 0.3
+
     public IStateSync StateSync { get; } =
         (driver.IsDatabase ? DatabaseKind.Instance.Sync : TableKind.Instance.Sync) with { RetainedCommands = driver.Limits.MaxRetainedCommands };
 

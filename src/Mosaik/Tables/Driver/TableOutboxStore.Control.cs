@@ -23,12 +23,11 @@ internal sealed partial class TableOutboxStore
 
     // A queue must not wait for an offline table that has never had a job for that queue. But an online replica may just lack the first
     // job, and a replica that is still loading may lack all jobs.
-    public IEnumerable<string> GetAddresses(JobDriver queue, bool isJobUnknown)
+    public IEnumerable<string> GetAddresses(JobDriver queue)
     {
         var status = instance.Group.When.Status.Current;
         var mayLackJobs = status.IsOnline
-            ? isJobUnknown || driver.IsDatabase || status.Core.ActiveLevel >= TableOutbox.RequiredFeatureLevel
-            : !status.HasState && instance.Options.AffectsReadiness && queue.Read(static replica => replica.Receipts.Bytes > 0);
+            || (!status.HasState && instance.Options.AffectsReadiness && queue.Read(static replica => replica.Receipts.Bytes > 0));
         return instance.Group.Options.Safety != Safety.Available && (mayLackJobs || Find(GetAddress(queue)) is not null) ? [GetAddress(queue)] : [];
     }
 
@@ -47,7 +46,7 @@ internal sealed partial class TableOutboxStore
 
     /// <summary>Creates the write with which a transaction cancels a job.</summary>
     public RowWrite CreateCancellation<T>(WorkQueue<T> queue, string id) => queue.Driver.Context == services.Groups.Context
-        ? TableOutbox.CreateWrite(GetAddress(queue.Driver), OutboxForwarder.CreateRandomId(queue.Driver.Context), queue.EncodeOutboxCancellation(id))
+        ? TableOutbox.CreateWrite(GetAddress(queue.Driver), OutboxForwarder.CreateRandomId(queue.Driver.Context), JobDriver.EncodeCancellation(id))
         : throw new ArgumentException("The work queue must have been opened on the same node as the table.", nameof(queue));
 
     /// <summary>Activates the feature levels and subscriptions that a transaction needs, so that it commits no row that a queue cannot apply or would drop.</summary>

@@ -52,7 +52,7 @@ internal sealed partial class TransactionRunner(
                     if (call.Error is not null)
                         ExceptionDispatchInfo.Throw(call.Error);
                     CallerWrites.OnWritten();
-                    return Complete(call, call.Revision.GetValueOrDefault());
+                    return Complete(call.Revision.GetValueOrDefault());
                 }
 
                 if (!Instance.Group.IsOnline || view.IsMigrating)
@@ -79,7 +79,7 @@ internal sealed partial class TransactionRunner(
                         error?.Throw(); // the reads were valid, so stale data did not cause the function's exception
                         if (proposal.HasJobs())
                             driver.Outbox.OnCommitted(proposal);
-                        return Complete(call, revision);
+                        return Complete(revision);
                     }
 
                     OnRejected(call, proposal);
@@ -136,12 +136,7 @@ internal sealed partial class TransactionRunner(
             core.OnLost(call, proposal, key);
     }
 
-    private Revision Complete(Call call, ulong revision)
-    {
-        if (call.Conflicts > 0)
-            call.History?.HasFinishedAfterConflict = true;
-        return new(revision == NothingChanged ? Instance.PublishedState.Revision : revision);
-    }
+    private Revision Complete(ulong revision) => new(revision == NothingChanged ? Instance.PublishedState.Revision : revision);
 
     private TimeSpan GetRemainingTime(Call call) => new(Math.Max(0, (call.StartedAt + writeTimeout - context.Now).Ticks));
 
@@ -198,13 +193,6 @@ internal sealed partial class TransactionRunner(
     {
         var state = pending?.CommittedState ?? TableState.FromPublishedState(Instance.ReadState());
         var (attempt, failure) = RunChecked(call.Transaction, state, pending);
-        if (attempt.HasRanges)
-        {
-            attempt.Transaction = call;
-            using (driver.Scheduler.Enter(out var core))
-                core.GetHistory(call);
-        }
-
         var proposal = attempt.Close(pending is null ? call.Conflicts : 0, hasFailed: failure is not null);
         if (attempt.FindNearLimit() is var (amount, limit, unit))
             driver.WarnNearLimit(amount, limit, unit);

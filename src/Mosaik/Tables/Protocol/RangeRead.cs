@@ -13,7 +13,6 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     private readonly HashSet<RowSpan> _countedSpans = [];
     private readonly bool _isWhole = isWhole;
     private List<RowSpan> _readSpans = []; // sorted, and neither overlapping nor adjacent
-    private FunctionHistory? _history; // null until the range is closed
     private bool _isClosed;
 
     /// <summary>The id of the table or index.</summary>
@@ -46,8 +45,6 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
 
     /// <summary>Whether the function has read or counted any part of the range.</summary>
     public bool IsUsed { get; private set; }
-
-    public bool IsPartlyRead => IsUsed && !WasRead(Span);
 
     /// <summary>The spans of which only the number of rows is known.</summary>
     public IEnumerable<RowSpan> CountedSpans => _countedSpans.Where(span => !WasRead(span)).OrderBy(static span => (span.From, span.To));
@@ -121,7 +118,7 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     /// <summary>Returns the sort keys of a span. Negative enums are stored last, so one span can have several ranges.</summary>
     public (byte[] From, byte[] To)[] GetStoredRanges(RowSpan span) => SignedEnumOrder.GetStoredRanges(GetBound(span.From), GetBound(span.To));
 
-    public void Close(List<RowSpan> readableSpans) => (_readSpans, _isClosed, _history, Attempt) = (readableSpans, true, Attempt?.Transaction?.History, null);
+    public void Close(List<RowSpan> readableSpans) => (_readSpans, _isClosed, Attempt) = (readableSpans, true, null);
 
     private static void Add(List<RowSpan> spans, RowSpan span)
     {
@@ -150,14 +147,13 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
     private bool IsNew(RowSpan span)
     {
         IsUsed = true;
-        _history?.LeaksRanges = true;
         if (span.IsEmpty || WasRead(span))
             return false;
         if (!_isClosed)
             return true;
         throw new InvalidOperationException(
             "A range of a transaction was read after the transaction's function had returned, and the commit has not validated those rows. "
-            + "This exception does not undo the commit. Read the rows inside the function, for example with ToList.");
+            + "This exception does not undo the commit. Read the rows inside the function, and return them, for example with ToList.");
     }
 
     private KeyBound GetBound(long point)
@@ -175,8 +171,5 @@ internal sealed class RangeRead(Tree<StoredItem> rows, KeyBound from, KeyBound t
 /// <summary>A range whose rows a transaction validates only if they are read.</summary>
 internal interface ILazyRange
 {
-    /// <summary>The record of the reads, or null outside a transaction.</summary>
-    RangeRead? Read { get; }
-
     void MarkAsRead();
 }

@@ -6,9 +6,6 @@ internal class ScheduledTransaction(Delegate? function)
 {
     public Delegate? Function => function;
 
-    /// <summary>Null until a decision needs the history, because identifying a function takes reflection.</summary>
-    public FunctionHistory? History { get; set; }
-
     public TransactionPhase Phase { get; set; }
 
     /// <summary>How often the transaction was rejected, has yielded or was deferred.</summary>

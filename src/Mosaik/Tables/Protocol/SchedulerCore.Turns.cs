@@ -1,3 +1,4 @@
+using System.Reflection;
 using Mosaik.Tables.Protocol.Databases;
 
 namespace Mosaik.Tables.Protocol;
@@ -6,6 +7,9 @@ namespace Mosaik.Tables.Protocol;
 // head commits them as one chain during the node's turn. A deferred transaction joins that queue before its function has run.
 internal sealed partial class SchedulerCore
 {
+    private const int MaxDeferrableFunctions = 1024;
+
+    private readonly HashSet<MethodInfo> _deferrableFunctions = []; // those that have been retried in a turn
     private readonly TransactionQueue _turnQueue = new([]);
     private readonly TurnActivation _activation = new();
     private readonly TurnOrder _turns = new(ownSession);
@@ -27,7 +31,7 @@ internal sealed partial class SchedulerCore
     public void OnStarted(ScheduledTransaction transaction)
     {
         // A function that never conflicts has always run inside the call, so its caller may already be changing the variables that it captures.
-        if (!DefersTransactions || GetHistory(transaction) is not { HasTakenTurns: true })
+        if (!DefersTransactions || transaction.Function is not { } function || !_deferrableFunctions.Contains(function.Method))
             return;
         Join(transaction, _turnQueue);
         transaction.IsDeferred = true;
@@ -64,6 +68,14 @@ internal sealed partial class SchedulerCore
         Woken.AddRange(_turnQueue.Take(1));
         var hasPlace = _turns.ExpireTurn(now, roundTrip) > TimeSpan.Zero && _turns.HasPlace;
         return hasPlace || _turnQueue.Count > 0 ? _turns.GetTurnLimit(roundTrip) : null;
+    }
+
+    private void OnTakingTurn(ScheduledTransaction transaction)
+    {
+        if (_deferrableFunctions.Count == MaxDeferrableFunctions)
+            _deferrableFunctions.Clear();
+        if (transaction.Function is { } function)
+            _deferrableFunctions.Add(function.Method);
     }
 
     // While a transaction is deferred, a later one must not overtake it through the queue of a key.

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Reflection;
 using Mosaik.Collections.Protocol;
 using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Waiting;
@@ -12,10 +11,7 @@ namespace Mosaik.Tables.Protocol;
 /// </summary>
 internal sealed partial class SchedulerCore(ulong ownSession, bool isDatabase)
 {
-    private const int MaxHistories = 1024;
-
     private readonly Dictionary<byte[], TransactionQueue> _keyQueues = new(EncodedKeyComparer.Instance);
-    private readonly Dictionary<MethodInfo, FunctionHistory> _histories = [];
     private readonly StarvingTransactions _starving = new(isDatabase);
     private readonly List<Pause> _endingPauses = [];
 
@@ -141,15 +137,6 @@ internal sealed partial class SchedulerCore(ulong ownSession, bool isDatabase)
         AdvanceTurns(now);
     }
 
-    public FunctionHistory? GetHistory(ScheduledTransaction transaction)
-    {
-        if (transaction is not { History: null, Function.Method: var method })
-            return transaction.History;
-        if (_histories.Count == MaxHistories)
-            _histories.Clear();
-        return transaction.History = _histories.GetValueOrDefault(method) ?? (_histories[method] = new());
-    }
-
     // A new transaction must not overtake the transactions that wait for one of its rows.
     private byte[]? FindQueuedKey(Proposal proposal)
     {
@@ -170,7 +157,7 @@ internal sealed partial class SchedulerCore(ulong ownSession, bool isDatabase)
             return;
         if (NeedsTurn(transaction, proposal))
         {
-            GetHistory(transaction)?.HasTakenTurns = true;
+            OnTakingTurn(transaction);
             Join(transaction, _turnQueue);
         }
         else if (transaction.Queue is null)

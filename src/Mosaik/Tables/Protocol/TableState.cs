@@ -49,9 +49,6 @@ internal class TableState(
     /// </summary>
     public static TableState FromPublishedState(CollectionState state) => state as TableState ?? Initial;
 
-    /// <summary>Returns this state with other rows, for a transaction that reads uncommitted writes.</summary>
-    public TableState WithRows(Tree<StoredItem> pendingRows) => new(Revision, pendingRows, tombstones, lastTrimmedRevision, epochs);
-
     /// <summary>Returns the same rows at a later revision of their database.</summary>
     public TableState AdvanceTo(TableState database) => new(database.Revision, Items, tombstones, lastTrimmedRevision, database.Epochs)
     { RepairCount = RepairCount, NextExpiry = NextExpiry, HeapBytes = HeapBytes, IndexCount = IndexCount, LastWriteRevision = LastWriteRevision };

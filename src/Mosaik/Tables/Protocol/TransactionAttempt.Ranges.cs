@@ -16,7 +16,7 @@ internal sealed partial class TransactionAttempt
     private static readonly (KeyBound From, KeyBound To) AllKeys = (new([], []), new([byte.MaxValue], []));
 
     // These fields are null until their first use, so that a transaction without ranges does not allocate them.
-    private List<RangeRead>? _ranges, _capturedRanges;
+    private List<RangeRead>? _ranges;
     private List<ReadCondition>? _removals;
     private RowOverlay? _view; // the state with the attempt's writes applied
     private Dictionary<ulong, int>? _writesAppliedToView; // by table
@@ -25,11 +25,6 @@ internal sealed partial class TransactionAttempt
 
     /// <summary>Whether ranges are validated entirely if they fit the limits. Without it, a simulation reaches the other plans with few rows.</summary>
     public bool ValidatesEntireRanges { get; set; } = true;
-
-    /// <summary>The call to which the attempt belongs, or null if it is unknown.</summary>
-    public ScheduledTransaction? Transaction { get; set; }
-
-    public bool HasRanges => _ranges is not null;
 
     public int RemovalCount => _removals?.Count ?? 0;
 
@@ -107,7 +102,7 @@ internal sealed partial class TransactionAttempt
     private static long GetCost(IEnumerable<ReadCondition> conditions) => conditions.Sum(static read => ReadCondition.GetCost(read.Count, read.IsCountOnly));
 
     // Chooses the first of five plans that fits the limits. Only the last plan is necessary for serializability:
-    // 1. Each range that is not open-ended is validated entirely, if the caller may read it after the commit.
+    // 1. Each range that is not open-ended is validated entirely, if the function's result may hold it, because the caller reads it after the commit.
     // 2. Like plan 3, but the unused ranges, or all ranges if the result is a query, are validated entirely.
     // 3. Counted rows are validated like read rows, which needs no feature level.
     // 4. Each range is one condition, which has fewer bytes than the conditions of many scattered reads.
@@ -123,7 +118,7 @@ internal sealed partial class TransactionAttempt
         }
 
         ranges.RemoveAll(IsIgnored);
-        var isPlanned = (ValidatesEntireRanges && TryPlan(range => range.IsOpenEnded || CanOmitUnreadRows(range) ? GetSpansForResult(range) : [range.Span]))
+        var isPlanned = (ValidatesEntireRanges && _resultMayHoldRange && TryPlan(range => range.IsOpenEnded ? GetSpansForResult(range) : [range.Span]))
             || TryPlan(GetSpansForResult)
             || TryPlan(static range => range.GetSpans(includeCounted: true))
             || TryPlan(static range => [range.Span]);
@@ -158,12 +153,6 @@ internal sealed partial class TransactionAttempt
         // A read-only transaction has run on a current state, so all of its rows are valid.
         void CloseRange(RangeRead range, List<RowSpan> spans) => range.Close(isReadOnly ? [range.Span] : spans);
     }
-
-    // Released programs also pass ranges out through variables and fields. The search cannot find all of those, so a function keeps its entire
-    // ranges until a conflict has shown their cost, and after any caller has read a range late.
-    private bool CanOmitUnreadRows(RangeRead range) =>
-        !_resultMayHoldRange && Transaction is { History: { HasFinishedAfterConflict: true, LeaksRanges: false }, Function: var function }
-        && range.IsPartlyRead && !(_capturedRanges ??= [.. CapturedRanges.Find(function)]).Contains(range);
 
     private IEnumerable<ReadCondition> GetWrittenRanges(RangeRead range) =>
         _writes.Take(range.WriteCount).Where(write => IsWriteTo(range.TableId, write)).Select(write => state.RemovePrefix(write.Range));

@@ -6,8 +6,6 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Mosaik.Collections;
-using Mosaik.Primitives;
-using Mosaik.Streams;
 
 namespace Mosaik.Hosting.Tests.Web.Caching;
 
@@ -170,29 +168,6 @@ public sealed partial class HybridCacheTests
 
         // The first releases used .NET's implementation for the L2 cache.
         HybridCache MicrosoftCache() => new ServiceCollection().AddSingleton<IDistributedCache>(level).AddHybridCache().Services.BuildServiceProvider().GetRequiredService<HybridCache>();
-    }
-
-    [Fact]
-    public async Task Invalidations_are_exchanged_with_a_server_of_the_first_releases()
-    {
-        var started = 0;
-        await using var farm = new Farm(b => _ = started++ == 0 ? b.Services.AddHybridCache().AddMosaik() : null);
-        await farm.LaunchAsync(0);
-        await farm.LaunchAsync(1);
-        await using var legacy = farm.Service<Network>(1).Streams.Broadcast<string>("hybrid-cache/1/default", new BroadcastOptions { Format = DatumFormat.Postcard });
-        await legacy.WaitForListenersAsync(1).AsTask().WaitAsync(BusyMachine.Timeout);
-        var cache = farm.Service<HybridCache>(0);
-        foreach (var (key, message) in new[] { ("a", "ka"), ("b", "rb"), ("c", "tof c"), ("d", "t*") })
-        {
-            await ReadAsync(cache, key, "old");
-            await legacy.SendAsync(message);
-            await BusyMachine.UntilAsync(async () => await ReadAsync(cache, key, "new") == "new");
-        }
-
-        await cache.RemoveAsync("a");
-        await cache.SetAsync("b", "given");
-        await cache.RemoveByTagAsync("c");
-        Assert.Equal(["ka", "rb", "tc"], await legacy.Take(3).Select(static m => m.Datum).ToArrayAsync().AsTask().WaitAsync(BusyMachine.Timeout));
     }
 
     [Fact]

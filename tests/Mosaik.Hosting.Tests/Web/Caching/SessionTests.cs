@@ -85,7 +85,7 @@ public sealed class SessionTests
 
     [Theory]
     [InlineData("Mosaik:DataDirectory", "Key=a key that only these tests have")]
-    [InlineData("Mosaik:Key", "Collections:data-protection:Stored=false")]
+    [InlineData("Mosaik:Key", "Collections:data-protection:IsStored=false")]
     public async Task Key_storage_requires_a_data_directory_and_a_network_key(string missing, string setting)
     {
         using var host = Hosts.Build(static s => s.AddMosaik("shop", Hosts.FastShutdown).Services.AddDataProtection().PersistKeysToMosaik(), setting);
@@ -123,7 +123,7 @@ public sealed class SessionTests
         using var second = Hosts.Build(static s => s.AddMosaik("shop", Hosts.FastShutdown).AddCache<int, string>("names"), $"Peers={Hosts.AddressOf(first)}");
         await second.StartAsync();
         await BusyMachine.UntilAsync(async () => (await Hosts.CheckAsync(second, "ready")).Status == HealthStatus.Healthy);
-        await BusyMachine.UntilAsync(() => second.Services.GetRequiredService<Cache<int, string>>().TryGet(1, out _));
+        await BusyMachine.UntilAsync(() => second.Services.GetRequiredService<Cache<int, string>>().TryGetValue(1, out _));
     }
 
     [Fact]

@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using Mosaik.Collections;
 using Mosaik.Postcard;
 using Mosaik.Testing;
@@ -92,7 +93,7 @@ internal sealed class QueueSubject(int keys, int capacity) : Subject
     {
         var writer = new PostcardWriter(stackalloc byte[10]);
         writer.WriteUInt64(key);
-        return XxHash3.Hash(writer.Written);
+        return XxHash3.HashToUInt64(writer.Written);
     }
 
     private Write SetMany(PriorityQueue<ulong, ulong, ulong> queue, PriorityEntry<ulong, ulong, ulong>[] entries) => new(

@@ -19,7 +19,7 @@ internal sealed class LegacyJournalReader : IJournalReplayTarget
 
     public void StartAfterSnapshot(LogCursor cursor) { }
 
-    public void SetLineage(UniqueId? lineage, bool hasHadLegacyPeer) { }
+    public void SetLineage(UniqueId? lineage, bool hasHadRustPeer) { }
 
     public void SetKnownPeers(IReadOnlyList<PeerId> peers) { }
 

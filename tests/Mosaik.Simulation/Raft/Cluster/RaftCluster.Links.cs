@@ -17,12 +17,6 @@ internal sealed partial class RaftCluster
     /// <summary>Decides whether a bond is congested. Entries are then not queued, and the peer must catch up later.</summary>
     public Func<string, string, bool>? SkipsEntries { get; set; }
 
-    /// <summary>Whether a node announces its departure, voter count and zone, and reads those of others. By default none does.</summary>
-    public Func<string, bool> Announces { get; set; } = static _ => false;
-
-    /// <summary>The further capabilities of a node that <see cref="Announces"/>.</summary>
-    public Func<string, BondTraits> Traits { get; set; } = static _ => BondTraits.ReducedVoterSets;
-
     /// <summary>Links with something to deliver, in a fixed order.</summary>
     public IReadOnlyList<(string From, string To)> PendingLinks =>
         [.. _links.Where(l => l.Value.Count > 0 && !_cut.Contains(l.Key)).Select(l => l.Key)];
@@ -174,10 +168,8 @@ internal sealed partial class RaftCluster
             MemberIdOf(peer, isExtended),
             isExtended,
             peer.Settings.IsVoter,
-            (Announces(node.Name) && Announces(peer.Name) ? BondTraits.AnnouncesDeparture | Traits(peer.Name) : BondTraits.None)
-                | (peer.Settings.IsDurable ? BondTraits.Durable : BondTraits.None)
-                | (node.Settings.UsesPreVote && peer.Settings.UsesPreVote ? BondTraits.PreVote : BondTraits.None),
-            Announces(node.Name) && Announces(peer.Name) ? peer.Core.Profile : default));
+            peer.Settings.IsDurable ? BondTraits.Durable : BondTraits.None,
+            peer.Core.Profile));
 
     private void NotifyBondDown(ClusterNode node, ClusterNode peer, bool hasDeparted) => Turn(node, new ClusterEvent(
         new ClusterInput(InputKind.BondDown) { Description = $"lost {peer.Name}", From = peer, HasDeparted = hasDeparted },

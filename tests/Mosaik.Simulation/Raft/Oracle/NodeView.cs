@@ -170,6 +170,12 @@ internal sealed class NodeView(ClusterNode node)
     /// <summary>The local and forwarded commands that arrived in the current turn, in order.</summary>
     public List<string> Submitted { get; } = [];
 
+    /// <summary>Whether <see cref="Submitted"/> carries over to the next turn, because the leader waits for its first roster to commit.</summary>
+    public bool HoldsCommands { get; set; }
+
+    /// <summary>How many of the held commands came in the turn of the election, and may therefore have been rejected.</summary>
+    public int SubmittedBeforeElection { get; set; }
+
     /// <summary>The command counts of the calls in the current turn.</summary>
     public HashSet<int> CallSizes { get; } = [];
 

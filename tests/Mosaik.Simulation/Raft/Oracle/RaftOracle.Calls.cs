@@ -128,7 +128,7 @@ internal sealed partial class RaftOracle
     private void CheckForwarded(NodeView view, in ClusterInput input)
     {
         var core = view.Node.Core;
-        var leads = core.Role == RaftRole.Leader && view.Role == RaftRole.Leader && core.Term == view.Term;
+        var leads = core.Role == RaftRole.Leader && view.Role == RaftRole.Leader && core.Term == view.Term && !AwaitsFirstCommit(view);
         switch (ForwardMessage.Read(input.Message, true))
         {
             case ForwardMessage.Command { Term: { } meant } when meant != view.Term:

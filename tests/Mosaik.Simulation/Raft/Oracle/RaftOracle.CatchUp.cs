@@ -106,7 +106,7 @@ internal sealed partial class RaftOracle
             }
 
             var isFirst = inputs == 1 && view.IsPlainTo(peer) && !view.Fetches.HasAnswer;
-            Require(!isFirst || request.Range.Count <= LegacyBatchLimit.InitialLimit + 1, "PLAIN", view, $"asks {peer} for {request.Range}, of any size");
+            Require(!isFirst || request.Range.Count <= RustBatchLimit.InitialLimit + 1, "PLAIN", view, $"asks {peer} for {request.Range}, of any size");
             view.Fetches.Asked(peer, now);
         }
 

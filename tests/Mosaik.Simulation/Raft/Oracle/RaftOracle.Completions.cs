@@ -47,8 +47,10 @@ internal sealed partial class RaftOracle
 
             if (!leads || input.Kind == InputKind.Query || node.Commands.ContainsKey(input.Token))
                 return;
-            Require(input.Mode == SubmitMode.WaitForCommit, "CALL", view, $"has appended {input.Description} and does not say so");
-            _assigned.Add(input.Token);
+            if (input.Mode == SubmitMode.WaitForCommit)
+                _assigned.Add(input.Token);
+            else
+                Require(AwaitsFirstCommit(view), "CALL", view, $"has appended {input.Description} and does not say so");
         }
         else if (input.Kind == InputKind.Message && (RaftMessageKind)input.Message![0] == RaftMessageKind.Forward
             && view.Follows(input.From!, view.Term))

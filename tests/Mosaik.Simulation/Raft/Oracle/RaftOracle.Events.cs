@@ -85,7 +85,6 @@ internal sealed partial class RaftOracle
             view.ReportedTooFewAt = node.Now;
 
         var voters = ConnectedVoters(view) - (node.Settings.IsVoter ? 0 : 1);
-        var max = node.Settings.InitialVoterCount;
         var isBootstrapping = isDue && MayCampaign(view) && view.Log.Count == 0;
         if (isBootstrapping && !view.HasCampaigned && node.Age < LatestFirstElection(node))
         {
@@ -94,9 +93,8 @@ internal sealed partial class RaftOracle
             return;
         }
 
-        var isLeading = view.IsTick && node.Core.Role == RaftRole.Leader && node.Core.Term == view.Term;
-        var limit = isLeading ? max + (max / 2) : max;
-        var hasTooMany = (isBootstrapping || isLeading) && voters > limit && node.Now >= view.ReportedTooManyAt + WarningInterval;
+        var limit = MaxBootstrapVoters(view);
+        var hasTooMany = isBootstrapping && voters > limit && node.Now >= view.ReportedTooManyAt + WarningInterval;
         Require(reported.OfType<RaftEvent.TooManyVoters>().SequenceEqual(hasTooMany ? [new(voters, limit)] : []), "EVENT", view,
             $"has {voters} voters around it, {limit} may be, and does not report just that");
         if (hasTooMany)

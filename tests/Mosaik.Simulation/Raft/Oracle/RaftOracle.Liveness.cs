@@ -156,16 +156,24 @@ internal sealed partial class RaftOracle
     {
         var term = view.Node.Core.Term;
         string[] appended = [.. view.Log.Skip(view.RetainedLength).Where(e => e.Term == term).Select(CommandOf).OfType<string>()];
+        Require(!isMajority || !IsBootstrapping(view) || appended.Length == 0, "FOUNDING", view, "appends a command before the first roster is committed");
+        view.HoldsCommands = AwaitsFirstCommit(view) && appended.Length == 0;
         if (view.Role != RaftRole.Leader || view.Term != term)
         {
+            view.SubmittedBeforeElection = view.Submitted.Count;
+
             // The node was elected in this turn, and rejected the commands that arrived before that.
             Require(appended.All(view.Submitted.Contains), "ORDER", view, $"appends [{string.Join(',', appended)}], which came in another term");
             return;
         }
 
-        Require(appended.SequenceEqual(view.Submitted), "ORDER", view,
+        var rejectedCount = Math.Min(view.SubmittedBeforeElection, view.Submitted.Count - appended.Length);
+        Require(view.HoldsCommands || appended.SequenceEqual(view.Submitted.Skip(rejectedCount)), "ORDER", view,
             $"appends [{string.Join(',', appended)}]; what reached it was [{string.Join(',', view.Submitted)}]");
     }
+
+    // Whether the turn began before the first roster was committed. The leader then queues the commands.
+    private bool AwaitsFirstCommit(NodeView view) => isMajority && view.Committed.Index.IsZero;
 
     private static void NoteSubmitted(NodeView view, in ClusterInput input)
     {
@@ -179,6 +187,11 @@ internal sealed partial class RaftOracle
         if (view.Submitted.Count > before)
             view.CallSizes.Add(view.Submitted.Count - before);
     }
+
+    // The highest index that n connected voters have, inside or outside the roster.
+    private static ulong GetBootstrapQuorumIndex(NodeView view, Candidacy leadership) => view.Bonds.Values.Where(static b => b.IsVoter)
+        .Select(b => leadership.Acknowledged.GetValueOrDefault(b.Member)).Append((ulong)view.Log.Count)
+        .OrderDescending().ElementAtOrDefault(view.Node.Settings.InitialVoterCount - 1);
 
     // A leader must commit every entry that it safely can.
     private void CheckCommitProgress(NodeView view, Candidacy leadership)
@@ -201,6 +214,8 @@ internal sealed partial class RaftOracle
 
         indices.Sort();
         var quorum = indices[^((indices.Count / 2) + 1)];
+        if (isMajority && IsBootstrapping(view))
+            quorum = Math.Min(quorum, GetBootstrapQuorumIndex(view, leadership));
         if (quorum > 0 && view.Log[(int)quorum - 1].Term == node.Core.Term)
             Require(node.Core.Committed.Index.Value >= quorum, "COMMIT", view, $"does not commit {quorum}, which a quorum has");
         if (!isMajority)

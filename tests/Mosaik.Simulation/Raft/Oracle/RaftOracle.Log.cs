@@ -185,6 +185,8 @@ internal sealed partial class RaftOracle
             }
 
             Require(isCommitted, "QUORUM", view, $"commits {committed} without a quorum of the roster");
+            var holders = 1 + leadership.Acknowledged.Count(ack => ack.Key != view.Node.Member && ack.Value > 0);
+            Require(!view.Committed.Index.IsZero || holders >= view.Node.Settings.InitialVoterCount, "FOUNDING", view, $"commits the first roster with {holders} voters");
             return;
         }
 

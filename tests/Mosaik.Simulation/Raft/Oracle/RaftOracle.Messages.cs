@@ -288,6 +288,13 @@ internal sealed partial class RaftOracle
 
         heard.Sort();
         var quorum = heard[^((heard.Count / 2) + 1)];
+        if (AwaitsFirstCommit(view))
+        {
+            var bootstrapQuorum = view.Bonds.Values.Where(static b => b.IsVoter).Select(b => leadership.HeardAt.GetValueOrDefault(b.Member))
+                .Append(TimeSpan.MaxValue).OrderDescending().ElementAtOrDefault(view.Node.Settings.InitialVoterCount - 1);
+            quorum = Later(bootstrapQuorum < quorum ? bootstrapQuorum : quorum, leadership.ElectedAt);
+        }
+
         return quorum == TimeSpan.MaxValue ? quorum : quorum + view.Node.Settings.ElectionTimeout;
     }
 

@@ -239,7 +239,12 @@ internal sealed partial class RaftOracle
     }
 
     private static bool MayBootstrap(NodeView view) =>
-        ConnectedVoters(view) == view.Node.Settings.InitialVoterCount && view.Bootstrapped.Count == 0;
+        ConnectedVoters(view) >= view.Node.Settings.InitialVoterCount && ConnectedVoters(view) <= MaxBootstrapVoters(view) && view.Bootstrapped.Count == 0;
+
+    private static int MaxBootstrapVoters(NodeView view) => (2 * view.Node.Settings.InitialVoterCount) - 1;
+
+    // Until a member knows that the first roster is committed, its elections and commits need n voters.
+    private static bool IsBootstrapping(NodeView view) => view.VoterSetAt(view.Node.Core.Committed.Index.Value) is null;
 
     private static int ConnectedVoters(NodeView view) => 1 + view.Bonds.Values.Count(b => b.IsVoter);
 
@@ -268,11 +273,10 @@ internal sealed partial class RaftOracle
                 Require(votes >= (config.VoterSet.Members.Length / 2) + 1, "QUORUM", view,
                     $"is elected by {votes} of the {config.VoterSet.Members.Length} members");
             }
-            else
-            {
-                Require(candidacy.Granted.Count == node.Settings.InitialVoterCount, "FOUNDING", view,
-                    $"founds the group with {candidacy.Granted.Count} votes");
-            }
+
+            var isFounding = elected == 0 || IsBootstrapping(view);
+            Require(!isFounding || candidacy.Granted.Count >= node.Settings.InitialVoterCount, "FOUNDING", view,
+                $"founds the group with {candidacy.Granted.Count} votes");
         }
         else
         {
@@ -304,9 +308,9 @@ internal sealed partial class RaftOracle
         if (!isMajority)
             return candidacy.Requested.Count(candidacy.Granted.Contains)
                 >= (candidacy.Requested.Count(m => !candidacy.Abstained.Contains(m)) / 2) + 1;
-        return view.VoterSetAt(ulong.MaxValue) is { } config
-            ? config.VoterSet.Members.Count(candidacy.Granted.Contains) >= QuorumOf(config.VoterSet)
-            : candidacy.Granted.Count == view.Node.Settings.InitialVoterCount;
+        if (IsBootstrapping(view) && candidacy.Granted.Count < view.Node.Settings.InitialVoterCount)
+            return false;
+        return view.VoterSetAt(ulong.MaxValue) is not { } config || config.VoterSet.Members.Count(candidacy.Granted.Contains) >= QuorumOf(config.VoterSet);
     }
 
     private static bool HasSent(NodeView view, RaftMessageKind kind) => view.Outbox.Any(o => (RaftMessageKind)o.Message[0] == kind);

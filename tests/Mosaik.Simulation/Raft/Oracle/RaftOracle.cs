@@ -52,8 +52,14 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
         if (view.Inputs++ == 0)
         {
             view.Outbox.Clear();
-            view.Submitted.Clear();
-            view.CallSizes.Clear();
+            if (!view.HoldsCommands)
+            {
+                view.Submitted.Clear();
+                view.CallSizes.Clear();
+                view.SubmittedBeforeElection = 0;
+            }
+
+            view.HoldsCommands = false;
             view.Replaced.Clear();
             view.ElectionDeadline = node.Core.ElectionDeadline;
             view.TurnBegan = Step - 1;

@@ -14,18 +14,14 @@ internal sealed class SelectionWorld(ulong seed)
     private const string Disks = "votes stay with the disks", Quorum = "graceful stops keep the quorum", Staying = "votes go to members that stay";
     private const string Direct = "a resize needs no correction";
 
-    // A learner of an earlier version, which postpones a resize until the script removes it.
-    private const string Blocker = "blocker";
+    // Leaving standbys that want the old voter count. They outnumber the other members, and so postpone a resize until the script removes them.
+    private static readonly string[] Blockers = [.. Enumerable.Range(0, 7).Select(static i => $"blocker-{i}")];
 
     private readonly SimulationRandom _random = new SimulationRandom(seed).Stream("script");
     private readonly List<ClusterNode> _all = [];
     private int _voters, _desired;
 
-    public RaftCluster Cluster { get; } = new(seed)
-    {
-        Announces = static name => name != Blocker,
-        Traits = static _ => BondTraits.ReducedVoterSets | BondTraits.SupportsBootstrapQuorum,
-    };
+    public RaftCluster Cluster { get; } = new(seed);
 
     private ClusterNode Latest => Cluster.Nodes.OrderBy(static node => node.Log.Last.Index).Last();
 
@@ -33,7 +29,7 @@ internal sealed class SelectionWorld(ulong seed)
 
     public void Run()
     {
-        Action[] scripts = [Bootstrap, Grow, GrowWithTooFew, Shrink, StopMixedVoters, ReplaceMixedVoters, RefillAfterRecovery, ReduceWithEarlierVersion];
+        Action[] scripts = [Bootstrap, Grow, GrowWithTooFew, Shrink, StopMixedVoters, ReplaceMixedVoters, RefillAfterRecovery, Reduce];
         scripts[seed % (ulong)scripts.Length]();
     }
 
@@ -156,7 +152,7 @@ internal sealed class SelectionWorld(ulong seed)
         if (flaw == 2)
             Cluster.Crash(Voters.First(static voter => !voter.IsLeader).Name);
         Cluster.Settle();
-        Cluster.Crash(Blocker);
+        RemoveBlockers();
         Cluster.Settle();
         Require(Voters.Length == 3, flaw == 0 ? Disks : Staying, "the group has grown");
     }
@@ -224,25 +220,26 @@ internal sealed class SelectionWorld(ulong seed)
         Require(NodesOf(first.VoterSet.Members).Count(HasDisk) == 1 + disks, Disks, "a disk was passed over");
     }
 
-    /// <summary>A leader of an earlier version commits with a plain majority, so such a member must never vote in a set that is too small.</summary>
-    private void ReduceWithEarlierVersion()
+    /// <summary>Four of five voters without disks stop, and a new member starts in between.</summary>
+    private void Reduce()
     {
         _voters = 5;
         var nodes = Elect(Start(5, disks: 0));
         var stopped = _random.Pick(1, 4);
         Stop(nodes[..stopped]);
-        Cluster.Traits = name => nodes.Any(node => node.Name == name) ? BondTraits.ReducedVoterSets : BondTraits.None;
-        var earlier = Start(1, disks: 0)[0];
+        var added = Start(1, disks: 0)[0];
         Cluster.Settle();
         Stop(nodes[stopped..4]);
-        Require(Voters.Length >= 4 || !Voters.Contains(earlier), "a write needs a majority of n", "an earlier version votes in a reduced set");
+        Require(Voters.ToHashSet().SetEquals([nodes[4], added]), Staying, "the staying members are not the voters");
     }
+
+    private void RemoveBlockers() => Array.ForEach(Blockers, name => Cluster.Crash(name));
 
     private void Resize()
     {
         Cluster.Settle();
         var (before, leader) = (Latest.Log.Last.Index, Cluster.Leaders.Single());
-        Cluster.Crash(Blocker);
+        RemoveBlockers();
         Cluster.Settle();
         CheckChoice(Voters, _desired, leader);
         Require(ChangesAfter(before).Count() == 1 + Math.Abs(_desired - _voters), Direct, "voters were swapped afterwards");
@@ -290,10 +287,14 @@ internal sealed class SelectionWorld(ulong seed)
 
     private ClusterNode[] Elect(ClusterNode[] nodes)
     {
-        if (_desired > 0)
-            Cluster.Start(Blocker, settings => settings with { InitialVoterCount = _voters, IsVoter = false });
-        Cluster.Mesh();
         Cluster.TimeOut(nodes[0].Name);
+        while (!nodes[0].IsLeader)
+            Cluster.Deliver(Cluster.PendingLinks[0].From, Cluster.PendingLinks[0].To);
+
+        // The blockers start after the election, in which they must not vote, and before the leader may resize the group.
+        foreach (var name in _desired > 0 ? Blockers : [])
+            Announce(Cluster.Start(name, settings => settings with { InitialVoterCount = _voters }));
+        Cluster.Mesh();
         Cluster.Settle();
         return nodes;
     }

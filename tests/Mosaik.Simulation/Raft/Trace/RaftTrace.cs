@@ -1,11 +1,11 @@
 using System.Buffers.Binary;
 using System.Globalization;
+using System.IO.Hashing;
 using System.Text;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Raft.Cluster;
-using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Raft.Trace;
 
@@ -88,7 +88,7 @@ internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClust
         var length = input.Message is { } message
             ? Copy(message.AsSpan(0, Math.Min(message.Length, MaxHashedBytes)), rest)
             : Encoding.UTF8.GetBytes(input.Description.AsSpan(0, Math.Min(input.Description?.Length ?? 0, MaxHashedBytes / 4)), rest);
-        Hash = XxHash3.Hash(block[..(32 + length)]);
+        Hash = XxHash3.HashToUInt64(block[..(32 + length)]);
     }
 
     private static int Copy(ReadOnlySpan<byte> bytes, Span<byte> to)

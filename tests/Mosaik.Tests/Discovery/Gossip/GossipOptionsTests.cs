@@ -70,7 +70,7 @@ public sealed class GossipOptionsTests
             Assert.Equal(1, counters["messages direction=in kind=gossip"]);
             Assert.Equal(1, counters["dropped reason=bad-id"]);
             Assert.Equal(2, counters["dropped reason=bad-peer-data"]);
-            Assert.Equal(2, counters["dials result=failure"]);
+            Assert.Equal(2, counters["connection.attempts result=failure"]);
             await stream.WriteAsync(new byte[] { 0, 0, 0, 1, 9 });
             await world.UntilAsync(() => topic.Neighbors.Count == 0, "the end of the connection");
             Assert.Equal(1, counters["dropped reason=undecodable"]);

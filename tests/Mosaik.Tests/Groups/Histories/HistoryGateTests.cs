@@ -22,14 +22,14 @@ public sealed class HistoryGateTests
     public void A_second_leader_in_one_term_fences_a_voter_until_an_operator_keeps_its_history(string name)
     {
         var (voter, rival) = (_group[name], _group["X"]);
-        var gate = ReceiveWithoutClaim(voter, rival, voter.Core.Term, []);
+        var gate = ReceiveWithEmptyClaim(voter, rival, voter.Core.Term, []);
         Assert.Equal(new HistoryConflict(GroupHistory.NoId, rival.Peer, IsFenced: true), gate.Conflict);
         Assert.Null(voter.Core.Leader);
         Assert.Null(gate.PendingDiscard);
 
         Assert.Null(gate.KeepLocalHistory([GroupHistory.NoId], new SimulationRandom(1), DateTimeOffset.UnixEpoch, voter.Now, voter.Effects));
         Assert.Null(gate.Conflict);
-        Assert.False(gate.Admit(101, rival.Member, isVoter: true, claim: null, voter.Now, voter.Effects));
+        Assert.False(gate.Admit(101, rival.Member, isVoter: true, HistoryClaim.Empty, voter.Now, voter.Effects));
     }
 
     [Theory]
@@ -40,7 +40,7 @@ public sealed class HistoryGateTests
     {
         var member = _group["X"];
         Assert.True(_group.Leader.Log.TryGet(LogIndex.One, out var first));
-        var gate = ReceiveWithoutClaim(member, _group.Leader, first.Term, [first, new(first.Term, new byte[] { (byte)EntryKind.Command, 1 })]);
+        var gate = ReceiveWithEmptyClaim(member, _group.Leader, first.Term, [first, new(first.Term, new byte[] { (byte)EntryKind.Command, 1 })]);
         Assert.True(gate.Claim is { HasWrites: true, BelongsToHistory: false });
 
         var id = origin == "same" ? UniqueId.Hash(first.Bytes.Span) : UniqueId.From(origin);
@@ -64,10 +64,10 @@ public sealed class HistoryGateTests
         }
     }
 
-    private static HistoryGate ReceiveWithoutClaim(ClusterNode node, ClusterNode leader, Term term, LogEntry[] entries)
+    private static HistoryGate ReceiveWithEmptyClaim(ClusterNode node, ClusterNode leader, Term term, LogEntry[] entries)
     {
         var gate = new HistoryGate(node.Core, node.Member, node.Log, node.Machine, storedHistory: null);
-        Assert.True(gate.Admit(100, leader.Member, isVoter: true, claim: null, node.Now, node.Effects));
+        Assert.True(gate.Admit(100, leader.Member, isVoter: true, HistoryClaim.Empty, node.Now, node.Effects));
         node.Core.OnBondUp(100, leader.Member, supportsExtensions: true, isVoter: true, node.Now, node.Effects);
         var frame = RaftFrames.EncodeAppendEntries(term, leader.Peer, default, entries, entries.Sum(static entry => entry.Bytes.Length), default, default);
         gate.Receive(leader.Peer, 100, frame.Payload[1..].ToArray(), node.Now, node.Effects);

@@ -21,7 +21,7 @@ public sealed partial class HistoryTests
         var read = table.TransactAsync(static rows => rows.Find("a"));
         await OpenAsync(green[1..], TableOf);
         Assert.Null(await read);
-        var feed = table.ChangesAsync().GetAsyncEnumerator();
+        var feed = table.WatchAsync().GetAsyncEnumerator();
         Assert.True(await feed.MoveNextAsync());
 
         await OpenAsync(blue, TableOf);

@@ -35,10 +35,9 @@ public sealed class IdleGroupTests : IDisposable
         await _world.DelayAsync(3);
         var peer = new RawBondPeer(_world);
         await peer.IntroduceAsync(nodes[0]);
-        var earlier = new BondExtension(BondExtension.TrailingTlvs, null, Incarnation.Random(nodes[0].Groups.Context.Random));
         var connection = await peer.ConnectAsync(nodes[0], WireProtocol.SharedGroups);
         var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional);
-        await stream.WriteAsync(RawPeer.Frame(peer.Start(connection, groups[0].Id, earlier, stream: stream)));
+        await stream.WriteAsync(RawPeer.Frame(peer.Start(connection, groups[0].Id, stream: stream)));
         await RawPeer.ReadFrameAsync(stream);
         List<byte[]> frames = [];
         for (var end = _world.Now + TimeSpan.FromSeconds(3); _world.Now < end;)

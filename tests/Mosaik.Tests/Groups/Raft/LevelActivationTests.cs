@@ -6,7 +6,7 @@ namespace Mosaik.Tests.Groups.Raft;
 /// <summary>The activation of a feature level, message by message.</summary>
 public sealed class LevelActivationTests
 {
-    private readonly VoterCluster _group = new("ABC", static (_, s) => s with { MaxLevel = 2 }, outdated: "D");
+    private readonly VoterCluster _group = new("ABC", static (_, s) => s with { MaxLevel = 2 });
 
     [Fact]
     public void The_leader_checks_members_that_the_requester_cannot_see()

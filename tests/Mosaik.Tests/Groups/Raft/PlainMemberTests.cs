@@ -158,7 +158,7 @@ public sealed class PlainMemberTests
         _cluster.Bond("P", "X");
         _cluster.Settle();
         Assert.Equal(commands, _cluster["X"].Machine.State);
-        Assert.InRange(sizes.Greatest, 1, (LegacyBatchLimit.InitialLimit + 1) * 130);
+        Assert.InRange(sizes.Greatest, 1, (RustBatchLimit.InitialLimit + 1) * 130);
         Assert.InRange(sizes.Answers, 10, 40);
     }
 

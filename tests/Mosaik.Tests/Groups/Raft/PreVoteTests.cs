@@ -16,7 +16,7 @@ public sealed class PreVoteTests
     [InlineData(false)]
     public void A_voter_that_times_out_before_it_has_bonds_deposes_the_leader_only_without_pre_vote(bool usesPreVote)
     {
-        Start(3, _ => usesPreVote);
+        Start(3, usesPreVote);
         _cluster.Isolate("C");
         _cluster.TimeOut("C");
         _cluster.TimeOut("C");
@@ -79,9 +79,9 @@ public sealed class PreVoteTests
     }
 
     [Fact]
-    public void A_member_without_pre_vote_keeps_the_group_on_the_longer_timeout()
+    public void A_Rust_member_keeps_the_group_on_the_longer_timeout()
     {
-        Start(3, static name => name != "C");
+        Start(voters: 0, rustMember: "C");
         ReportClosedPort("B");
         Assert.True(_cluster["B"].Core.ElectionDeadline - _cluster["B"].Now >= TimeSpan.FromSeconds(2));
         _cluster.TimeOut("B");
@@ -102,18 +102,18 @@ public sealed class PreVoteTests
         Assert.Equal((_cluster["B"].Peer, CloseCode.ProtocolViolation), Assert.Single(_cluster["C"].Closes));
     }
 
-    private void Start(int voters, Func<string, bool>? usesPreVote = null)
+    private void Start(int voters, bool usesPreVote = true, string? rustMember = null)
     {
         foreach (var name in (string[])["A", "B", "C"])
         {
             _cluster.Start(name, settings => settings with
             {
                 InitialVoterCount = voters,
-                UsesPreVote = usesPreVote?.Invoke(name) ?? true,
+                UsesPreVote = usesPreVote && name != rustMember,
                 ElectionTimeout = TimeSpan.FromSeconds(1),
                 FallbackElectionTimeout = TimeSpan.FromSeconds(2),
                 MayStartEarly = true,
-            });
+            }, isPlain: name == rustMember);
         }
 
         _cluster.Mesh();

@@ -56,7 +56,7 @@ public sealed class ReplacementScheduleTests
 
         _cluster.Deliver("V0", "V1");
         _cluster.Deliver("V1", "V0");
-        Assert.Equal(1UL, _cluster["V0"].Core.Committed.Index.Value);
+        Assert.Equal(0UL, _cluster["V0"].Core.Committed.Index.Value); // the first roster needs all three voters
         _cluster.Unbond("V0", "V2");
         _cluster.Restart("V1");
         _cluster.Bond("V1", "V2");
@@ -83,18 +83,19 @@ public sealed class ReplacementScheduleTests
     [Fact]
     public void Too_many_voters_prevent_the_bootstrap()
     {
-        foreach (var name in (string[])["V0", "V1", "V2", "V3"])
+        string[] names = ["V0", "V1", "V2", "V3", "V4", "V5"];
+        foreach (var name in names)
             _cluster.Start(name, s => s with { InitialVoterCount = 3 });
         _cluster.Mesh();
         for (var i = 0; i < 3; i++)
         {
-            foreach (var name in (string[])["V0", "V1", "V2", "V3"])
+            foreach (var name in names)
                 _cluster.TimeOut(name);
             _cluster.DeliverAll();
         }
 
         Assert.Empty(_cluster.Leaders);
-        Assert.Contains(_cluster["V0"].Events, e => e is RaftEvent.TooManyVoters { Count: 4, Limit: 3 });
+        Assert.Contains(_cluster["V0"].Events, e => e is RaftEvent.TooManyVoters { Count: 6, Limit: 5 });
     }
 
     [Theory]
@@ -372,6 +373,8 @@ public sealed class ReplacementScheduleTests
         Assert.Equal(1UL, _cluster["B"].Core.LogPosition.Index.Value);
         Assert.DoesNotContain(_cluster["B"].Member, _cluster["B"].Core.CurrentVoters);
         _cluster.Crash("A");
+        _cluster.Start("F", s => s with { InitialVoterCount = 5 }); // an uncommitted first roster needs five voters
+        _cluster.Mesh();
         _cluster.TimeOut("B");
         _cluster.DeliverAll();
         if (!_cluster["B"].Events.OfType<RaftEvent.LeaderElected>().Any(e => e.Leader == _cluster["B"].Peer))

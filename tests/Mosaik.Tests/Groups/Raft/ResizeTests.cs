@@ -34,7 +34,7 @@ public sealed class ResizeTests
 
         // An isolated leader sees only its own setting, and must not act on it.
         group.Cluster.Isolate("A");
-        Assert.False(group["A"].Core.IsResized);
+        Assert.False(VoterCluster.StoresTargetSize(group["A"]));
     }
 
     [Fact]
@@ -44,17 +44,6 @@ public sealed class ResizeTests
         group.Join("D", desired: 5);
         AssertSize(group, 3);
         group.Join("E", desired: 5);
-        AssertSize(group, 5);
-    }
-
-    [Fact]
-    public void A_member_of_an_earlier_version_prevents_the_change()
-    {
-        var group = new VoterCluster("ABC", static (_, s) => s with { DesiredVoters = 5 }, outdated: "D");
-        group.Join("DEF", desired: 5);
-        AssertSize(group, 3);
-        group.Cluster.Crash("D");
-        group.Cluster.Settle();
         AssertSize(group, 5);
     }
 

@@ -216,25 +216,6 @@ public sealed class VoteHandoverTests
     }
 
     [Fact]
-    public void Under_a_leader_of_an_earlier_version_voters_depart_one_at_a_time()
-    {
-        var group = new VoterCluster("ABC", outdated: "ADE");
-        group.Join("DE");
-        group.Announce("CB");
-        group.Cluster.DeliverAll();
-        foreach (var name in VoterCluster.Names("BC"))
-        {
-            foreach (var node in group.Cluster.Nodes.Where(static n => n.Core.Departure == DeparturePhase.Announced))
-                group.Cluster.Advance(node.Name, node.Settings.HeartbeatInterval / 2);
-            Assert.Equal(name, Assert.Single(group.Cluster.Nodes, static n => n.Core.Departure == DeparturePhase.Final).Name);
-            group.Depart(name);
-        }
-
-        Assert.Equal("ADE", group.VoterSet);
-        Assert.All(group.Cluster.Nodes, static n => Assert.Empty(n.Closes));
-    }
-
-    [Fact]
     public void A_voter_that_holds_the_quorum_stays_until_the_last_member_stops()
     {
         var group = new VoterCluster("ABC", static (_, s) => s with { PreservesQuorumOnShutdown = true });

@@ -1,4 +1,5 @@
 using System.Text;
+using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Simulation.Raft.Cluster;
@@ -16,12 +17,10 @@ internal sealed class VoterCluster
 
     /// <param name="voters">The names of the initial voters.</param>
     /// <param name="configure">Changes the settings of these members.</param>
-    /// <param name="outdated">The names of members of an earlier version.</param>
     /// <param name="disks">The names of members with a disk.</param>
-    public VoterCluster(string voters, Func<string, RaftSettings, RaftSettings>? configure = null, string outdated = "", string disks = "")
+    public VoterCluster(string voters, Func<string, RaftSettings, RaftSettings>? configure = null, string disks = "")
     {
         (_voters, _disks) = (voters.Length, disks);
-        Cluster.Announces = name => !outdated.Contains(name, StringComparison.Ordinal);
         foreach (var name in Names(voters))
             Cluster.Start(name, s => configure?.Invoke(name, Common(name, s)) ?? Common(name, s));
         Cluster.Mesh();
@@ -39,6 +38,9 @@ internal sealed class VoterCluster
     public ClusterNode this[string name] => Cluster[name];
 
     public static IEnumerable<string> Names(string letters) => letters.Select(static letter => letter.ToString());
+
+    public static bool StoresTargetSize(ClusterNode node) => Enumerable.Range(1, (int)node.Log.Last.Index.Value)
+        .Any(index => node.Log.TryGet(new LogIndex((ulong)index), out var entry) && ConfigEntry.HasTargetSize(entry.Bytes.Span));
 
     /// <summary>Starts members, and lets them catch up.</summary>
     public void Join(string names, int desired = 0, string? zone = null)

@@ -47,7 +47,7 @@ public sealed class VoterSelectionTests
     [Fact]
     public void A_leader_without_a_disk_leaves_itself_out_of_the_first_voter_set()
     {
-        var cluster = new RaftCluster { Announces = static _ => true, Traits = static _ => BondTraits.SupportsBootstrapQuorum };
+        var cluster = new RaftCluster();
         cluster.Start("A", static s => s with { InitialVoterCount = 1, MaxBootstrapMembers = 2 });
         cluster.Start("B", static s => s with { InitialVoterCount = 1, MaxBootstrapMembers = 2, IsDurable = true });
         cluster.Mesh();
@@ -149,18 +149,6 @@ public sealed class VoterSelectionTests
     }
 
     [Fact]
-    public void Members_of_an_earlier_version_join_a_reduced_set_only_if_its_majority_becomes_enough()
-    {
-        var group = new VoterCluster("ABCDE");
-        group.Stop("EDCB");
-        group.Cluster.Traits = static _ => BondTraits.None;
-        group.Join("FG");
-        Assert.Equal("A", group.VoterSet);
-        group.Join("H");
-        Assert.Equal("AFGH", group.VoterSet);
-    }
-
-    [Fact]
     public void After_a_recovery_members_with_disks_fill_vacancies_first()
     {
         var group = new VoterCluster("ABC", disks: "AF");
@@ -177,18 +165,7 @@ public sealed class VoterSelectionTests
     {
         var group = new VoterCluster("ABC");
         group.Restart("ABC", desired: 3);
-        Assert.False(group.Leader.Core.IsResized);
-    }
-
-    [Fact]
-    public void A_member_that_would_write_alone_is_not_left_as_a_minority()
-    {
-        var group = new VoterCluster("ABC");
-        group.Stop("C");
-        group.Cluster.Traits = static name => name == "D" ? BondTraits.None : BondTraits.ReducedVoterSets;
-        group.Join("D");
-        group.Stop("BA");
-        Assert.Equal(3, group["D"].Core.CurrentVoters.Count);
+        Assert.False(VoterCluster.StoresTargetSize(group.Leader));
     }
 
     [Fact]

@@ -30,14 +30,12 @@ public sealed class FeatureLevelTests : IDisposable
         await _stored.AssertLinesAsync(["a@1"], groups);
         foreach (var group in groups[..2])
             await AssertPendingAsync(group.ActivateFeatureLevelAsync(2).AsTask(), $"{hosts[2].Node.Local.Id:N} does not support feature level 2");
-        Assert.Equal(OfflineReason.UpgradePending, Assert.ThrowsAny<GroupOfflineException>(() => groups[0].ThrowIfUpgradeIsPending(2)).Reason);
         await _stored.StopAsync(hosts[2]);
         await AssertPendingAsync(groups[0].ActivateFeatureLevelAsync(2).AsTask(), "is not connected");
 
         groups[2] = await RestartAsync(hosts[2], release: 2);
         await _stored.UntilCompleteAsync(groups);
         var follower = groups.First(static group => !group.IsLeader);
-        follower.ThrowIfUpgradeIsPending(2);
         await follower.ActivateFeatureLevelAsync(2);
         await follower.ExecuteAsync("new");
         await _stored.AssertLinesAsync(["a@1", "new@2"], groups);
@@ -162,7 +160,7 @@ public sealed class FeatureLevelTests : IDisposable
     [Fact]
     public void A_group_without_a_quorum_stays_at_level_1() => _stored.Run(async () =>
     {
-        var group = (await _stored.StartAsync(1))[0].Node.Groups.Join(StoredWorld.Key, new Release(2, _usesSnapshots));
+        var group = (await _stored.StartAsync(1))[0].Node.Groups.Join(StoredWorld.Key, new Release(2, _usesSnapshots) { BaselineFeatureLevel = 2 });
         await group.When.Online();
         await group.ActivateFeatureLevelAsync(1);
         await Assert.ThrowsAsync<NotSupportedException>(async () => await group.ActivateFeatureLevelAsync(2));
@@ -237,6 +235,8 @@ public sealed class FeatureLevelTests : IDisposable
         public IStateSync StateSync => _lines.StateSync;
 
         public int MaxFeatureLevel => level;
+
+        public int BaselineFeatureLevel { get; init; } = 1;
 
         public int GetFeatureLevel(string command) => command == "new" ? 2 : 1;
 

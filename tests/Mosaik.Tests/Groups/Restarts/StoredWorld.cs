@@ -74,7 +74,7 @@ internal sealed class StoredWorld : IDisposable
                 Peers = host.Peers,
                 LoggerFactory = host.Log,
                 StrictnessLevel = host.StrictnessLevel,
-                Policy = o.Policy with { IsStrict = host.IsStrict },
+                Policy = o.Policy with { IsStrict = host.IsStrict, SkipsBaselineLevels = host.SkipsBaselineLevels },
             });
         await DiscoverAllAsync();
     }
@@ -187,6 +187,9 @@ internal sealed class StoredWorld : IDisposable
 
         /// <summary>Whether the node has the policy of <c>AddMosaikCluster</c>.</summary>
         public bool IsStrict { get; set; }
+
+        /// <summary>Whether the node activates feature levels only at their first use, as 0.3 does.</summary>
+        public bool SkipsBaselineLevels { get; set; }
 
         /// <inheritdoc cref="NetworkOptions.StrictnessLevel"/>
         public int StrictnessLevel { get; set; }

@@ -58,7 +58,7 @@ internal abstract class ConformanceHarness
     public Task DialAsync(Network from, Network to) => WithinAsync(from.SyncWithAsync(to.Local.Address), 5);
 
     public async Task<T> ReceiveAsync<T>(Consumer<T> consumer, double seconds = 3) =>
-        await WithinAsync(consumer.ReceiveAsync(), seconds);
+        await WithinAsync(consumer.ReadAsync(), seconds);
 
     public Task SubscribedAsync<T>(Consumer<T> consumer, double seconds = 3, int count = 1) =>
         WithinAsync(consumer.When.Subscribed().AtLeast(count).WaitAsync(), seconds);

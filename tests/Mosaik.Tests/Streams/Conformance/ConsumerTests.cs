@@ -14,7 +14,7 @@ public abstract class ConsumerTests : ConformanceTests
             new ConsumerOptions<Data1>().Require(peer => peer.RttBelow(TimeSpan.FromSeconds(5))));
         await harness.DiscoverAllAsync(nodes);
         await harness.SubscribedAsync(consumer, 5);
-        await harness.WithinAsync(producer.SendAsync(new Data1("rtt-ok")));
+        await harness.WithinAsync(producer.WriteAsync(new Data1("rtt-ok")));
         Assert.Equal("rtt-ok", (await harness.ReceiveAsync(consumer, 5)).Value);
     });
 
@@ -93,7 +93,7 @@ public abstract class ConsumerTests : ConformanceTests
         await harness.SubscribedAsync(consumer, 5);
         await harness.SettleAsync(5);
         Assert.Equal(nodes[1].Local.Id, Assert.Single(consumer.Producers).ProducerId);
-        await harness.WithinAsync(producers[0].SendAsync(new Data1("hello")));
+        await harness.WithinAsync(producers[0].WriteAsync(new Data1("hello")));
         Assert.Equal("hello", (await harness.ReceiveAsync(consumer, 2)).Value);
     });
 

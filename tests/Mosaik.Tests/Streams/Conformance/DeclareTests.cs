@@ -171,7 +171,7 @@ public abstract class DeclareTests : ConformanceTests
 
     private static async Task AssertDeliversAsync(ConformanceHarness harness, Producer<Data1> producer, Consumer<Data1> consumer)
     {
-        await harness.WithinAsync(producer.SendAsync(new Data1("it flows")));
+        await harness.WithinAsync(producer.WriteAsync(new Data1("it flows")));
         Assert.Equal("it flows", (await harness.ReceiveAsync(consumer)).Value);
     }
 }

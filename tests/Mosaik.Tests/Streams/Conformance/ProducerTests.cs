@@ -19,7 +19,7 @@ public abstract class ProducerTests : ConformanceTests
         await harness.DiscoverAllAsync(nodes);
         await harness.SubscribedAsync(consumer, 5);
         await harness.SubscribedAsync(producer, 5);
-        await harness.WithinAsync(producer.SendAsync(new Data1("rtt-ok")));
+        await harness.WithinAsync(producer.WriteAsync(new Data1("rtt-ok")));
         Assert.Equal("rtt-ok", (await harness.ReceiveAsync(consumer, 5)).Value);
     });
 
@@ -97,7 +97,7 @@ public abstract class ProducerTests : ConformanceTests
             await RefusedAsync(harness, consumer, nodes[0]);
         await harness.SettleAsync(5);
         Assert.Equal(nodes[1].Local.Id, Assert.Single(producer.Consumers).ConsumerId);
-        await harness.WithinAsync(producer.SendAsync(new Data1("one")));
+        await harness.WithinAsync(producer.WriteAsync(new Data1("one")));
         Assert.Equal("one", (await harness.ReceiveAsync(consumers[0], 2)).Value);
         Assert.Equal([1, 0, 0], consumers.Select(c => c.Producers.Count));
     });
@@ -219,7 +219,7 @@ public abstract class ProducerTests : ConformanceTests
         var producer = nodes[0].Streams.Produce<Data1>();
         using (var cancel = new CancellationTokenSource())
         {
-            var waiting = producer.SendAsync(new Data1("withdrawn"), cancel.Token).AsTask();
+            var waiting = producer.WriteAsync(new Data1("withdrawn"), cancel.Token).AsTask();
             await harness.SettleAsync(2);
             Assert.False(waiting.IsCompleted);
             cancel.Cancel();
@@ -233,7 +233,7 @@ public abstract class ProducerTests : ConformanceTests
         await harness.SubscribedAsync(consumer, 2);
         Assert.Equal(nodes[1].Local.Id, Assert.Single(producer.Consumers).ConsumerId);
         Assert.Equal(nodes[0].Local.Id, Assert.Single(consumer.Producers).ProducerId);
-        await harness.WithinAsync(producer.SendAsync(new Data1("online")), 2);
+        await harness.WithinAsync(producer.WriteAsync(new Data1("online")), 2);
         Assert.Equal("online", (await harness.ReceiveAsync(consumer, 2)).Value);
         await consumer.DisposeAsync();
         await harness.WithinAsync(producer.When.Offline().WaitAsync(), 2);

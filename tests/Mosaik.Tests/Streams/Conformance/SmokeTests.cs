@@ -18,7 +18,7 @@ public abstract class SmokeTests : ConformanceTests
         await harness.DialAsync(nodes[2], nodes[0]);
         await harness.SubscribedAsync(producer, count: 2);
         for (var i = 0; i < 100; i++)
-            await harness.WithinAsync(producer.SendAsync("hello from n0"));
+            await harness.WithinAsync(producer.WriteAsync("hello from n0"));
         foreach (var consumer in consumers)
         {
             for (var i = 0; i < 100; i++)
@@ -67,7 +67,7 @@ public abstract class SmokeTests : ConformanceTests
         for (var i = 0; i < 2; i++)
         {
             await harness.SubscribedAsync(consumers[i]);
-            await harness.WithinAsync(producers[i].SendAsync($"message {i}"));
+            await harness.WithinAsync(producers[i].WriteAsync($"message {i}"));
         }
 
         for (var i = 0; i < 2; i++)
@@ -86,7 +86,7 @@ public abstract class SmokeTests : ConformanceTests
         await harness.DiscoverAllAsync(nodes);
         await harness.SubscribedAsync(consumer);
         await harness.SubscribedAsync(producer);
-        await harness.WithinAsync(producer.SendAsync(new RawText("hello custom encoding")));
+        await harness.WithinAsync(producer.WriteAsync(new RawText("hello custom encoding")));
         Assert.Equal("hello custom encoding-custom-decode", (await harness.ReceiveAsync(consumer)).Text);
         Assert.Equal(21, consumer.Stats.Bytes); // nothing is added to the codec's bytes
     });
@@ -102,7 +102,7 @@ public abstract class SmokeTests : ConformanceTests
         Assert.Equal(producer.StreamId, consumer.StreamId);
         await harness.DialAsync(nodes[1], nodes[0]);
         await harness.SubscribedAsync(consumer);
-        await harness.WithinAsync(producer.SendAsync("x"));
+        await harness.WithinAsync(producer.WriteAsync("x"));
         Assert.Equal("x", await harness.ReceiveAsync(consumer));
     });
 

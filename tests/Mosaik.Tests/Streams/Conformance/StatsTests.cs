@@ -17,13 +17,13 @@ public abstract class StatsTests : ConformanceTests
         await harness.SubscribedAsync(producer);
         var (at1, here1) = (Assert.Single(c1.Producers), Assert.Single(producer.Consumers));
         AssertStats(0, 0, at1, here1);
-        await harness.WithinAsync(producer.SendAsync(new Data1("test")));
+        await harness.WithinAsync(producer.WriteAsync(new Data1("test")));
         Assert.Equal("test", (await harness.ReceiveAsync(c1)).Value);
         AssertStats(1, 5, at1, here1);
         var c2 = nodes[2].Streams.Consume<Data1>();
         await harness.SubscribedAsync(c2);
         await harness.SubscribedAsync(producer, count: 2);
-        await harness.WithinAsync(producer.SendAsync(new Data1("data2")));
+        await harness.WithinAsync(producer.WriteAsync(new Data1("data2")));
         Assert.Equal("data2", (await harness.ReceiveAsync(c1)).Value);
         Assert.Equal("data2", (await harness.ReceiveAsync(c2)).Value);
         AssertStats(2, 11, at1, here1);
@@ -60,7 +60,7 @@ public abstract class StatsTests : ConformanceTests
 
         async Task SendAsync(Producer<Data1> producer, string text)
         {
-            await harness.WithinAsync(producer.SendAsync(new Data1(text)), 2);
+            await harness.WithinAsync(producer.WriteAsync(new Data1(text)), 2);
             Assert.Equal(text, (await harness.ReceiveAsync(consumer, 2)).Value);
         }
     });

@@ -17,7 +17,7 @@ clusterId: ""
 # The number of pods, and how many of them vote. The other pods are standbys.
 replicas: 3
 voters: 3
-# How long a stopping pod stays while the quorum needs its vote.
+# How long a stopping pod stays while the quorum needs its vote. With 0, the pod does not wait.
 quorumHoldSeconds: 600
 
 # The destination of the continuous backup, such as s3://BUCKET/PATH?region=REGION or azure://ACCOUNT/CONTAINER/PATH.

@@ -13,7 +13,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <remarks>
 /// <para>Between .NET members, the fork point is normally exact. They exchange <i>term histories</i>, which list the last entry of each term
 /// (<c>CausalHistory.Terms</c>). That works because a term with a .NET leader is <i>unique</i>: no other leader has used it.</para>
-/// <para>Members that run the Rust implementation (<i>legacy peers</i>) send no term history, and two Rust leaders can use the same term.
+/// <para>Members that run the Rust implementation send no term history, and two Rust leaders can use the same term.
 /// The <c>On…</c> methods therefore track the last local entry that could have reached the <i>lost peers</i>, which are the members that a
 /// partition has cut off. <see cref="Estimate"/> uses that entry as an upper bound.</para>
 /// <para>For example, a partition starts at index 100, and this node's side continues to 120. Later, a Rust leader from the other side
@@ -64,7 +64,7 @@ internal sealed class ForkEstimator
 
     /// <summary>Whether all local entries from an index on are uniquely identified by their term and index.</summary>
     public bool AreEntriesUnique(ISyncHost host, CausalHistory localHistory, LogIndex fromIndex) =>
-        !host.HasHadLegacyPeer || localHistory.Terms.TermEnds.All(end => end.Index < fromIndex || end.Term.IsZero || IsUniqueTerm(end.Term));
+        !host.HasHadRustPeer || localHistory.Terms.TermEnds.All(end => end.Index < fromIndex || end.Term.IsZero || IsUniqueTerm(end.Term));
 
     /// <summary>
     /// Estimates the fork point as the earliest of three bounds. Each bound is null if it is unknown.
@@ -79,7 +79,7 @@ internal sealed class ForkEstimator
     {
         // Comparing the term histories fails in two cases. If the histories share no term, the remote one starts at a snapshot from Rust
         // members. If there is no remote history, the snapshot is from Rust unless the leader runs .NET.
-        var mayBeFromRust = forkFromTerms is null && host.HasHadLegacyPeer;
+        var mayBeFromRust = forkFromTerms is null && host.HasHadRustPeer;
         var isFromRust = mayBeFromRust && (remoteHistory is not null || !HasDotNetLeader(host));
 
         // Two facts limit what was replicated. First, no entry left this node after the node became isolated. Second, a Rust log from
@@ -160,9 +160,9 @@ internal sealed class ForkEstimator
         if (bond.HasDeparted)
             return;
 
-        // Estimate that entry from the time of the member's last message. The timeline is recorded only in groups with legacy peers.
+        // Estimate that entry from the time of the member's last message. The timeline is recorded only in groups with Rust peers.
         var lastReceivedAt = bond.LastReceivedAt ?? host.Now;
-        var lastEntry = host.HasHadLegacyPeer ? _timeline.EstimateLastReplicatedEntry(bond.Peer, lastReceivedAt) ?? _lastEntryOnLostPeers : host.Log.Last;
+        var lastEntry = host.HasHadRustPeer ? _timeline.EstimateLastReplicatedEntry(bond.Peer, lastReceivedAt) ?? _lastEntryOnLostPeers : host.Log.Last;
         if (lastReceivedAt >= _firstDisconnect.At) // the peer was still reachable after the previous partition began, so this is a new one
             _firstDisconnect = (host.Now, host.Committed.Index);
 
@@ -233,7 +233,7 @@ internal sealed class ForkEstimator
 
     private void RecordLogEndAndLeader(ISyncHost host)
     {
-        if (!host.HasHadLegacyPeer)
+        if (!host.HasHadRustPeer)
             return;
         _timeline.Record(host.Now, host.Log.Last, host.IsOnline ? host.Leader : null);
         if (host.Leader is not null && host.Term != _lastTwoTermsWithLeader.Last)

@@ -42,7 +42,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     public Checkpoints Checkpoints { get; } = new(options);
 
     /// <summary>
-    /// Estimates the fork point when the summaries cannot. A member that runs the Rust implementation (<c>HasHadLegacyPeer</c>) can lead in
+    /// Estimates the fork point when the summaries cannot. A member that runs the Rust implementation (<c>HasHadRustPeer</c>) can lead in
     /// the same term as another leader, so term and index no longer identify an entry.
     /// </summary>
     public ForkEstimator Estimator { get; } = new();
@@ -166,7 +166,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     {
         if (fork is { } index)
             return Checkpoints.GetSuffix(index.Value, lastIncluded.Value, host.Log);
-        if (!host.IsLeader || host.HasHadLegacyPeer)
+        if (!host.IsLeader || host.HasHadRustPeer)
             return null;
         foreach (var checkpoint in Checkpoints.GetStatesPinnedForOthers(requester, host.Now))
         {
@@ -187,11 +187,11 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         ISyncHost host, Tree<StoredItem> items, SnapshotOffer offer, UniqueId? remoteLineage, LogCursor? forkUpperBound)
     {
         // Find the last shared entry: exactly from the two logs' terms if possible, and otherwise by estimate.
-        if (host.HasHadLegacyPeer)
+        if (host.HasHadRustPeer)
             Estimator.OnSnapshotFetched(offer, CausalHistory, createCore());
         var remoteHistory = offer.CausalHistory;
         var forkFromTerms = FindForkPoint(host, remoteHistory, remoteLineage);
-        var (lastSharedEntry, isExact) = forkFromTerms is null || host.HasHadLegacyPeer
+        var (lastSharedEntry, isExact) = forkFromTerms is null || host.HasHadRustPeer
             ? Estimator.Estimate(host, CausalHistory, remoteHistory, forkFromTerms, forkUpperBound)
             : (forkFromTerms, true);
 
@@ -211,7 +211,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
             var comparableHistory = Estimator.AreEntriesUnique(host, CausalHistory, fork.Next) ? remoteHistory : null;
             var scope = new MergeScope(CausalHistory, host.LineageToSend, comparableHistory, remoteLineage, fork, ActiveMerge?.Scope)
             {
-                HasRustMembers = host.HasHadLegacyPeer,
+                HasRustMembers = host.HasHadRustPeer,
             };
             var localRanges = Checkpoints.GetRetainedRanges(fork.Value, host.Log, _state);
             var replay = new MergeReplay(createCore(), scope, localRanges, remoteSuffix: suffix ?? offer.Suffix);

@@ -32,7 +32,7 @@ internal sealed class EntryLayoutCore(EntryLayout configured)
         _ => configured,
     };
 
-    public bool Admits(PeerEntry peer) => RequiredLayout is not { } layout || peer.Layout.CanRead(layout);
+    public bool Admits(PeerEntry peer) => peer.Layout.CanRead(RequiredLayout ?? peer.Layout.Kind);
 
     /// <summary>Tracks a peer's signed entry in the catalog. Null means that the peer has none.</summary>
     public void OnCatalogChanged(PeerId peer, PeerEntry? entry)
@@ -49,6 +49,8 @@ internal sealed class EntryLayoutCore(EntryLayout configured)
     public void Exclude(SignedPeerEntry entry)
     {
         _excludedEntries.RemoveAll(other => other.Id == entry.Id);
+        if (entry.Entry.Layout.IsUnsupportedRelease)
+            return; // no change of the layout admits it
         if (_excludedEntries.Count == MaxExcludedEntries)
             _excludedEntries.RemoveAt(0);
         _excludedEntries.Add(entry);

@@ -23,6 +23,9 @@ internal readonly record struct PeerEntryLayout
     /// <summary>Whether the entry's author also reads the other layout.</summary>
     public bool ReadsBothLayouts { get; private init; }
 
+    /// <summary>Whether the author is a .NET node that reads only one layout, which no supported release does. Nothing is sent to it.</summary>
+    public bool IsUnsupportedRelease { get; private init; }
+
     public PeerVersion Version { get; private init; }
 
     public int ProtocolStart { get; private init; }
@@ -52,7 +55,7 @@ internal readonly record struct PeerEntryLayout
     public int Length { get; private init; }
 
     /// <summary>Whether the entry's author reads entries of a layout.</summary>
-    public bool CanRead(EntryLayout layout) => ReadsBothLayouts || layout == Kind;
+    public bool CanRead(EntryLayout layout) => ReadsBothLayouts || (layout == Kind && !IsUnsupportedRelease);
 
     /// <inheritdoc cref="PeerEntry.IsRustPeer"/>
     public bool IsRustPeer(ReadOnlySpan<byte> entry) =>
@@ -74,6 +77,7 @@ internal readonly record struct PeerEntryLayout
         {
             Kind = ProtocolField.GetLayout(protocol),
             ReadsBothLayouts = protocol.EndsWith(PeerEntry.BothLayoutsSuffix),
+            IsUnsupportedRelease = protocol.EndsWith(PeerEntry.DotNetSuffix) && !protocol.EndsWith(PeerEntry.BothLayoutsSuffix),
             Version = version,
             ProtocolStart = networkStart - protocol.Length,
             NetworkStart = networkStart,

@@ -10,8 +10,6 @@ internal sealed partial class BondConnection
     private long _lagProbeCount, _dequeuedMessageCount; // written by the group's loop
     private long _lagResponseCount, _receivedMessageCount, _messageCountAtLagResponse; // written by the reader
 
-    public bool AnswersLagProbes => Extension is { } extension && (extension.Capabilities & BondExtension.AnswersLagProbes) != 0;
-
     public bool IsLagProbeAnswered =>
         Volatile.Read(ref _lagResponseCount) >= _lagProbeCount && _dequeuedMessageCount >= Volatile.Read(ref _messageCountAtLagResponse);
 
@@ -23,7 +21,7 @@ internal sealed partial class BondConnection
 
     private void HandleLagMessage(ReadOnlySpan<byte> pong)
     {
-        if (!AnswersLagProbes)
+        if (!SupportsExtensions)
             return;
         if (pong.SequenceEqual(BondMessage.LagProbe))
             Send(BondMessage.LagResponseFrame, FrameKind.Message);

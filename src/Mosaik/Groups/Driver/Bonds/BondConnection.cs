@@ -55,15 +55,14 @@ internal sealed partial class BondConnection
         Peer = peer;
         Number = number;
         Extension = extension;
-        var capabilities = extension?.Capabilities ?? 0;
-        ClockProbe = (capabilities & BondExtension.ReportsClock) != 0 ? new ClockProbe() : null;
+        ClockProbe = (extension?.Capabilities & BondExtension.ReportsClock) > 0 ? new ClockProbe() : null;
         _sendQueue = new BondQueue(canRepairGaps: extension is not null); // a .NET peer can fetch the log entries that a full queue drops
         Handle = new Bond(this, BondSecrets.DeriveBondId(link));
         _inbox = new BondInbox(context);
         _writeSignal = new Signal(context.Scheduler, context.TimeProvider);
         _departureAcknowledged = new Completion(context.Scheduler);
         CloseCompletion = new Completion<CloseCode>(context.Scheduler);
-        _heartbeat = link.Connection is StreamConnection stream && (capabilities & BondExtension.SharedHeartbeats) != 0
+        _heartbeat = link.Connection is StreamConnection stream && extension is not null
             ? new SharedHeartbeatMonitor(context, this, stream.Shared)
             : new PingingHeartbeat(context, this);
         _progress = new BondProgress(context.Options.Consensus, context.Loop);

@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 // The accepting side of the handshake that creates a bond (a connection between two group members; docs/protocol/groups.md#handshake).
 // The initiator needs valid tickets (credentials) and a proof that it knows the group key. The proof is bound to a secret exported from TLS.
 // A .NET node, unlike a Rust node, also sends an extension block. The block must show that the node can read the group's log, which
-// depends on its serialized types, its feature level (state machine version), and its support for changing the voter count (resizing).
+// depends on its release, its serialized types and its feature level (state machine version).
 internal sealed partial class BondManager
 {
     /// <summary>Validates an incoming handshake. It runs outside the group's loop.</summary>
@@ -51,21 +51,13 @@ internal sealed partial class BondManager
             return CloseCode.GroupNotAllowed;
         if (!handshake.HasValidProof)
             return CloseCode.InvalidProof;
-        if (LacksRequiredResizeSupport(peer, extension))
+        if (RunsUnsupportedRelease(handshake.Initiator, extension))
             return CloseCode.GroupNotAllowed;
         if (handshake.Link.Connection.CloseInfo is not null)
             return CloseCode.Cancelled; // the peer disconnected during validation
-        if (!HasCompatibleFeatureLevel(peer, extension))
+        if (!HasCompatibleFeatureLevel(peer, extension) || !HasCompatibleTypes(handshake.Initiator, extension))
         {
-            // Send a response so that the peer can see why it was rejected. Omit the response for older versions without feature levels,
-            // because they would treat it as an acceptance.
-            handshake.RejectionResponse = extension?.Profile.Levels is null ? null : EncodeResponse(handshake.Link, []);
-            return CloseCode.GroupNotAllowed;
-        }
-
-        if (!HasCompatibleTypes(handshake.Initiator, extension))
-        {
-            handshake.RejectionResponse = EncodeResponse(handshake.Link, []);
+            handshake.RejectionResponse = EncodeResponse(handshake.Link, []); // shows the peer why it was rejected
             return CloseCode.GroupNotAllowed;
         }
 

@@ -19,6 +19,7 @@ internal sealed partial class BondManager
     private const int MaxUnknownPeerRetries = 3;
 
     private bool _isExcluded; // the last result of CheckExclusion
+    private bool _hasHadLeader;
 
     private void StartDial(PeerId peer, long dialNumber)
     {
@@ -80,7 +81,7 @@ internal sealed partial class BondManager
             {
                 if (!dial.TryAttach(link)) // fails if the dial was aborted meanwhile
                     throw new OperationCanceledException(dial.Token);
-                var outcome = await HandshakeAsync(dial, link).ConfigureAwait(false);
+                var outcome = await HandshakeAsync(dial, link, signedEntry).ConfigureAwait(false);
                 keepLink = outcome.Link is not null;
                 return outcome;
             }
@@ -103,7 +104,7 @@ internal sealed partial class BondManager
         }
     }
 
-    private async ValueTask<DialResult> HandshakeAsync(DialAttempt dial, Link link)
+    private async ValueTask<DialResult> HandshakeAsync(DialAttempt dial, Link link, SignedPeerEntry signedEntry)
     {
         var linkSecret = BondSecrets.Export(link, _context.GroupId);
         List<SignedPeerEntry> memberEntries = []; // introduces the other members to the peer
@@ -132,11 +133,7 @@ internal sealed partial class BondManager
             return await RejectAsync(link, CloseCode.InvalidProof).ConfigureAwait(false);
         if (!HasRequiredExtension(response.Extension)) // for example, a group with a quorum must know whether the peer votes
             return await RejectAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
-
-        // A peer that sends no DesiredVoters runs an older release, which cannot join a group whose voter count was changed. That check reads
-        // the group's state, so it must run on the event loop.
-        if (_context.RequiresQuorum && response.Extension?.Profile.DesiredVoters is null
-            && await _context.Loop.InvokeAsync(() => LacksRequiredResizeSupport(dial.Peer, response.Extension)).ConfigureAwait(false))
+        if (RunsUnsupportedRelease(signedEntry, response.Extension))
             return await RejectAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
         return new DialResult(link, response, Code: null, FailureReason: null);
     }
@@ -203,6 +200,10 @@ internal sealed partial class BondManager
         // bonds. That matters only without a quorum, because a quorum already prevents a separate log.
         var hasNoBonds = All.Length == 0;
         var isExcluded = _context.IsSuspended || (hasNoBonds && !_context.RequiresQuorum && _dialTable.IsRejectedForCapacity);
+
+        // A refused peer may already lead the group. A member that has joined it keeps serving, so that a stray old node causes no outage.
+        _hasHadLeader |= _observer.Leader is not null;
+        isExcluded |= !_hasHadLeader && !_context.RequiresQuorum && _context.Discovery.Driver.Node.Faults.UnsupportedPeer is not null;
         if (isExcluded == _isExcluded)
             return;
         _isExcluded = isExcluded;

@@ -94,7 +94,7 @@ internal sealed partial class BondManager
             evidence.IsListed = evidence.IsHinted = false;
 
         // Tell the new Raft core what already keeps this node out of the group.
-        if (_isExcluded) // a fault or conflict has suspended this node, or the other members have reached their connection limits
+        if (_isExcluded) // a fault or conflict has suspended this node, or it cannot bond with the other members
             _observer.OnExclusionChanged(isExcluded: true);
         if (_isDuplicateIdentity) // another process runs with this node's identity key
             _observer.OnAuthorizationChanged(isAuthorized: false);
@@ -320,13 +320,7 @@ internal sealed partial class BondManager
     /// <summary>Creates the extension: the part of the handshake in which .NET nodes announce their role and capabilities.</summary>
     private BondExtension? CreateLocalExtension()
     {
-        var capabilities = BondExtension.TrailingTlvs | BondExtension.SharedHeartbeats | BondExtension.AnnouncesDeparture
-            | BondExtension.PreVote | BondExtension.ReducedVoterSets | BondExtension.VerifiesState | BondExtension.ToCapabilities(_observer.Traits);
-        capabilities |= BondExtension.AnswersLagProbes;
-        if (_context.RequiresQuorum)
-            capabilities |= BondExtension.SupportsBootstrapQuorum | BondExtension.ReportsLatency;
-        if (_context.RequiresQuorum && _context.NodeContext.Options.SharesRestoreSource)
-            capabilities |= BondExtension.NamesRestoreSource;
+        var capabilities = BondExtension.GetBaseline(_context.RequiresQuorum) | BondExtension.ToCapabilities(_observer.Traits);
         if (_context.ClockSampler is not null)
             capabilities |= BondExtension.ReportsClock;
         return FilterExtension(new BondExtension(capabilities, _role, _context.Incarnation)
@@ -342,25 +336,20 @@ internal sealed partial class BondManager
     /// <summary>Drops the extension if this node emulates the Rust implementation, which neither sends nor reads extensions.</summary>
     private BondExtension? FilterExtension(BondExtension? extension) => _context.Options.DisablesExtensions ? null : extension;
 
-    /// <summary>
-    /// Returns whether the peer must be rejected because the group's voter count was changed and the peer's version cannot read the
-    /// resulting log. Logs the rejection.
-    /// </summary>
-    private bool LacksRequiredResizeSupport(PeerId peer, BondExtension? extension)
+    /// <summary>Returns whether the peer runs an unsupported .NET release, and reports that. A Rust node sends no extension. Thread-safe.</summary>
+    private bool RunsUnsupportedRelease(SignedPeerEntry peer, BondExtension? extension)
     {
-        var peerSupportsResize = extension?.Profile.DesiredVoters is not null;
-        if (!_observer.IsResized || peerSupportsResize)
+        if (extension is null || (BondExtension.GetBaseline(_context.RequiresQuorum) & ~extension.Capabilities) == 0)
             return false;
-        if (_context.LogLimiter.ShouldLog("outdated member", out _))
-            GroupsLog.OutdatedMember(_context.Logger, _context.GroupId, peer);
+        _context.Discovery.Driver.ReportUnsupportedRelease(peer.Entry);
         return true;
     }
 
     private bool HasRequiredExtension(BondExtension? extension)
     {
-        // A quorum-based group must know whether the peer may vote (Role), and whether it has lost its state (Incarnation).
+        // A quorum-based group must know whether the peer may vote (Role), whether it has lost its state (Incarnation), and which log it has.
         if (_context.RequiresQuorum)
-            return extension is { Role: not null, Incarnation: not null };
+            return extension is { Role: not null, Incarnation: not null, History: not null };
         return extension is not null || !_context.RequiresPeerExtensions;
     }
 }

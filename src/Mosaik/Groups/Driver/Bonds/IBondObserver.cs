@@ -27,9 +27,6 @@ internal interface IBondObserver
     /// <inheritdoc cref="RaftCore.Leader"/>
     PeerId? Leader { get; }
 
-    /// <inheritdoc cref="RaftCore.IsResized"/>
-    bool IsResized { get; }
-
     /// <summary>Called when a bond is established. The new bond replaces any existing bond with the same peer.</summary>
     void OnBondUp(BondConnection bond);
 

@@ -175,7 +175,7 @@ internal sealed partial class ClockSampler(GroupContext context, Action? onRewin
         var isVoter = voters is null ? context.Options.Role != GroupRole.Learner : status.IsVoter;
         var localOffset = LocalOffset;
         var connectedVoterCount = isVoter ? 1 : 0;
-        var legacyVoterCount = 0;
+        var unsampledVoterCount = 0;
         var hasEligiblePeer = false;
         List<ClockSample> samples = [];
         foreach (var bond in bonds)
@@ -186,8 +186,8 @@ internal sealed partial class ClockSampler(GroupContext context, Action? onRewin
             if (!isPeerVoter)
                 continue;
             connectedVoterCount++;
-            if (bond.ClockProbe is null) // an earlier release
-                legacyVoterCount++;
+            if (bond.ClockProbe is null)
+                unsampledVoterCount++;
             if (PollPeerClock(bond, localOffset) is { } sample)
                 samples.Add(sample);
         }
@@ -197,9 +197,9 @@ internal sealed partial class ClockSampler(GroupContext context, Action? onRewin
         if (voters is { Count: 1 } && (status.Leader is null || hasEligiblePeer))
             voterCount = Math.Max(voterCount, status.TargetVoterCount);
 
-        // Exclude members on earlier releases, which do not report their time. Otherwise there might never be a quorum of samples, and the
-        // group would ignore clock corrections.
-        var clockCount = voterCount - legacyVoterCount;
+        // Exclude members that do not report their time, as during the rollout of a backup. Otherwise there might never be a quorum of
+        // samples, and the group would ignore clock corrections.
+        var clockCount = voterCount - unsampledVoterCount;
         var countsLocalClock = isVoter || clockCount == 0; // a learner uses its own clock only if no voter reports a time
         return Time.Update(localOffset, countsLocalClock, [.. samples], clockCount, status.ActiveLevel);
     }

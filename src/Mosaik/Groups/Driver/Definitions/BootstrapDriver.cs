@@ -2,7 +2,6 @@ using Mosaik.Discovery;
 using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Ports;
-using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Histories;
@@ -99,7 +98,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
     {
         var members = bonds.All.ToArray();
         var voters = members.Where(bond => bond.Extension?.Role == GroupRole.Voter && context.Safety.AllowsVoter(bond.PeerId));
-        var extensions = voters.Where(_ => context.NodeContext.Options.SharesRestoreSource).ToDictionary(static bond => bond.PeerId, static bond => bond.Extension);
+        var extensions = voters.ToDictionary(static bond => bond.PeerId, static bond => bond.Extension);
         List<PeerId> votersWithSource = [.. extensions.Keys.Where(peer => extensions[peer]?.RestoreSource is not null).Order()];
         if (votersWithSource is [var restorer, ..])
             backup?.RestoreSource = extensions[restorer]?.RestoreSource;
@@ -107,8 +106,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
         {
             HasRestoreSource = context.NodeContext.RestoreSource is not null,
             VotersWithRestoreSource = votersWithSource,
-            VotersWithoutRestoreSource =
-                [.. extensions.Keys.Where(peer => (extensions[peer]?.Capabilities & BondExtension.NamesRestoreSource) > 0).Except(votersWithSource).Order()],
+            UnsupportedPeer = context.Discovery.Driver.Node.Faults.UnsupportedPeer?.Target,
             LocalId = context.LocalId,
             Definition = context.Definition,
             Group = definitions.Resolution,

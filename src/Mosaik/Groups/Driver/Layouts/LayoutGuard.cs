@@ -20,9 +20,6 @@ namespace Mosaik.Groups.Driver.Layouts;
 /// </remarks>
 internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts localLayouts)
 {
-    // The connected members and voters whose version of this library would stop at a key that it cannot decode.
-    private readonly List<PeerId> _fixedKeyMembers = [];
-
     private GroupId _group = context.GroupId;
     private string? _lastLoggedConflict, _lastLoggedChange;
 
@@ -108,7 +105,6 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
         Query = localLayouts.Query,
         Result = localLayouts.Result,
         JsonQuerySchema = JsonLayout.ExtractSchema(localLayouts.JsonQuery),
-        KeysMayGrow = true,
         RefusesSkippedValues = RefusesSkippedValues,
         RejectsUnknownSubclasses = localLayouts.RejectsUnknownSubclasses,
     };
@@ -117,7 +113,6 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
     /// <returns>True if the layouts are compatible, so that the two nodes may connect.</returns>
     public bool CheckCompatibility(SignedPeerEntry peer, BondExtension? extension, LayoutClaim local)
     {
-        _fixedKeyMembers.Remove(peer.Id);
         if (extension?.Layouts is not { } claim)
         {
             Members.Remove(peer.Id);
@@ -125,11 +120,8 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
         }
 
         // Only the member that lacks the data can be the one that introduces a JSON change.
-        if ((FindConflict(peer.Id, claim) ?? (local.Progress < claim.Progress ? CheckJson(claim.Data) : null)) is not { } conflict)
+        if ((Record.Layout.FindConflict(claim.Data, keysMayGrow: true) ?? (local.Progress < claim.Progress ? CheckJson(claim.Data) : null)) is not { } conflict)
         {
-            if (!claim.KeysMayGrow)
-                _fixedKeyMembers.Add(peer.Id);
-
             // A joining node may refuse its own release. If this record listed that release, the next attempt would look like a rollback.
             var isNewcomer = claim.Progress < local.Progress;
             var mayRefuseItself = isNewcomer && FindJsonChange(claim.Data, Record.Layout) is not null;
@@ -182,23 +174,6 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
         }
 
         _isCatchingUp = !core.IsOnline;
-
-        for (var i = _fixedKeyMembers.Count - 1; i >= 0; i--)
-        {
-            if (!bonds.TryGet(_fixedKeyMembers[i], out _) && !IsVoter(core, _fixedKeyMembers[i]))
-                _fixedKeyMembers.RemoveAt(i);
-        }
-    }
-
-    // A third member counts too, because this node would pass the peer's keys on to that member.
-    private string? FindConflict(PeerId peer, LayoutClaim claim)
-    {
-        if (Record.Layout.FindConflict(claim.Data, keysMayGrow: true) is { } conflict)
-            return conflict;
-        if ((claim.KeysMayGrow && _fixedKeyMembers.Count == 0) || Record.Layout.FindConflict(claim.Data) is null)
-            return null;
-        return $"The key type has grown, but {(claim.KeysMayGrow ? _fixedKeyMembers[0] : peer):N} runs a version of Mosaik that does not support that. "
-            + "Upgrade Mosaik on all members first, and change the key type in a later release.";
     }
 
     // The stored values cannot be searched before the group has opened them, so every change is only a suspicion.

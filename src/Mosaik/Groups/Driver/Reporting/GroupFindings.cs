@@ -114,7 +114,7 @@ internal static class GroupFindings
         {
             { HasSnapshots: false } => "Save the results that you need, because a restarted member replays the whole log.",
             { Options.Tickets.Count: > 0 } => "Restart the members that differ one at a time, each without the group's directory.",
-            _ => $"Run 'mosaik cluster repair {group.GroupId:S} --from {source}', which gives all members the state of that node.",
+            _ => $"Run 'mosaik cluster repair {group.GroupId:S} {CommandAdvice.FormatOption("--from", source)}', which gives all members the state of that node.",
         };
         if (!group.IsBuiltInMachine)
             fix += " Only then deploy an Apply that depends on no clock, random number, file or hash order, because a restart applies recent commands again.";

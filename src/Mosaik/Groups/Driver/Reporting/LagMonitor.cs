@@ -13,7 +13,7 @@ internal sealed class LagMonitor(GroupContext context)
     public void Advance(RaftCore core, BondManager bonds, RaftEffects effects, bool isWaitingForDisk)
     {
         // An offline member is reported as such, and starts a new measurement when it has caught up.
-        if (!core.IsOnline || core.FollowedLeader is not { } leader || !bonds.TryGet(leader.PeerId, out var bond) || !bond.AnswersLagProbes)
+        if (!core.IsOnline || core.FollowedLeader is not { } leader || !bonds.TryGet(leader.PeerId, out var bond) || !bond.SupportsExtensions)
         {
             _leader = null;
             Publish(TimeSpan.Zero, laggingSince: null);

@@ -27,11 +27,11 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// </param>
 internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarnation? Incarnation)
 {
-    /// <summary>The sender understands trailing TLVs. This bit is always set.</summary>
-    public const ulong TrailingTlvs = 1;
+    /// <summary>The bits that every supported release sets in every group: 0, 4 to 7, 9 and 11. Release 0.3 checks each of them.</summary>
+    public const ulong Baseline = 0b1010_1111_0001;
 
-    /// <summary>The sender supports bootstrapping with more voters than the configured number.</summary>
-    public const ulong SupportsBootstrapQuorum = 2;
+    /// <summary>The bits that every supported release sets in a group with a quorum: those of <see cref="Baseline"/>, 1, 10 and 12.</summary>
+    public const ulong QuorumBaseline = Baseline | 0b1_0100_0000_0010;
 
     /// <summary>The sender is new: it has not yet observed any Raft term in this group.</summary>
     public const ulong IsNew = 4;
@@ -39,36 +39,8 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>The sender is new, and bootstraps the group as soon as it is connected to all known members.</summary>
     public const ulong BootstrapsEarly = 8;
 
-    /// <summary>
-    /// When several groups share a connection, the sender uses one heartbeat for all of them, and lets idle groups stop sending messages.
-    /// </summary>
-    public const ulong SharedHeartbeats = 16;
-
-    /// <summary>
-    /// The sender notifies its peers before it leaves. As the leader, it also tells a departing member when that member may disconnect.
-    /// </summary>
-    public const ulong AnnouncesDeparture = 32;
-
-    /// <summary>The sender understands the pre-vote messages.</summary>
-    public const ulong PreVote = 64;
-
-    /// <summary>The sender supports the quorum rules for a voter set that is temporarily smaller than its configured size.</summary>
-    public const ulong ReducedVoterSets = 128;
-
     /// <summary>The sender answers requests for its wall-clock time. Only groups that timestamp their commands or have a backup set this bit.</summary>
     public const ulong ReportsClock = 256;
-
-    /// <summary>The sender understands the messages that compare the members' states.</summary>
-    public const ulong VerifiesState = 512;
-
-    /// <summary>The sender answers latency probes.</summary>
-    public const ulong ReportsLatency = 1024;
-
-    /// <summary>The sender answers the probes with which a follower measures its replication lag.</summary>
-    public const ulong AnswersLagProbes = 2048;
-
-    /// <summary>The sender restores no backup unless it sends a <see cref="RestoreSource"/>.</summary>
-    public const ulong NamesRestoreSource = 4096;
 
     private const uint Version = 1;
     private const uint RoleTlv = 1;
@@ -99,7 +71,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     public LayoutClaim? Layouts { get; init; }
 
     /// <summary>
-    /// Identifies the bootstrap, restore or recovery that started the sender's log. Null in a group without a quorum, and from earlier releases.
+    /// Identifies the bootstrap, restore or recovery that started the sender's log. Null in a group without a quorum.
     /// </summary>
     public HistoryClaim? History { get; init; }
 
@@ -111,16 +83,16 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
 
     /// <summary>The flags that the Raft core needs. A sender with a <see cref="StartId"/> has a data directory, so it is durable.</summary>
     public BondTraits Traits => (StartId is null ? BondTraits.None : BondTraits.Durable)
-        | MapCapability(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | MapCapability(IsNew, BondTraits.New)
-        | MapCapability(BootstrapsEarly, BondTraits.BootstrapsEarly) | MapCapability(AnnouncesDeparture, BondTraits.AnnouncesDeparture)
-        | MapCapability(PreVote, BondTraits.PreVote) | MapCapability(ReducedVoterSets, BondTraits.ReducedVoterSets)
-        | MapCapability(VerifiesState, BondTraits.VerifiesState) | MapCapability(ReportsLatency, BondTraits.ReportsLatency);
+        | MapCapability(IsNew, BondTraits.New) | MapCapability(BootstrapsEarly, BondTraits.BootstrapsEarly);
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
 
     /// <summary>Returns the capability bits that describe a member's bootstrap state.</summary>
     public static ulong ToCapabilities(BondTraits traits) =>
         (traits.HasFlag(BondTraits.New) ? IsNew : 0) | (traits.HasFlag(BondTraits.BootstrapsEarly) ? BootstrapsEarly : 0);
+
+    /// <summary>Returns the bits that a member must set, and without which its release would follow other rules.</summary>
+    public static ulong GetBaseline(bool hasQuorum) => hasQuorum ? QuorumBaseline : Baseline;
 
     public void Write(ref PostcardWriter writer)
     {

@@ -10,6 +10,9 @@ internal enum BootstrapCause
     NotNeeded,
 
     Suspended,
+
+    /// <summary>The node refuses a peer for its release, and that peer may run the group.</summary>
+    UnsupportedPeer,
     ExistsElsewhere,
 
     /// <summary>Data from the time without a quorum exists, and this member cannot convert it now.</summary>

@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft.Voting;
@@ -87,6 +88,8 @@ internal sealed class BootstrapCore
 
     private BootstrapDecision DecideForVoter()
     {
+        if (_view.UnsupportedPeer is { } unsupportedPeer)
+            return new(BootstrapCause.UnsupportedPeer, $"it may exist on {unsupportedPeer}, which {ContactFault.ReleaseCause}");
         if (DescribeExistingGroup() is { } refusalReason)
             return new(BootstrapCause.ExistsElsewhere, refusalReason);
         var members = _liveGroups.FindAll(group => group.Id == _view.Group.Id && group.HasFlags(GroupStateFlags.Voter)); // one per voting peer
@@ -236,7 +239,7 @@ internal sealed class BootstrapCore
         return restorer is null ? null : new(ShouldRestore: false, $"{restorer:N} restores it, and reports any problem in its readiness check");
     }
 
-    // Returns null if this node should restore now. The smallest id wins, but a voter with RestoreFrom precedes those that say they lack it.
+    // Returns null if this node should restore now. The smallest id wins, but a voter with RestoreFrom precedes those that lack it.
     // A setting is fixed for the life of a process, and thus of a bond, so two connected voters never both put themselves first.
     private string? DescribeRestoreObstacle(List<DiscoveredGroup> members, bool isMigration)
     {
@@ -247,7 +250,7 @@ internal sealed class BootstrapCore
         if (_view.ConnectedVoters.Count + 1 < RequiredVoters)
             return $"its {operation} starts when {RequiredVoters} replicas are connected";
         var restorer = _view.HasRestoreSource
-            ? _view.ConnectedVoters.Except(_view.VotersWithoutRestoreSource).Append(_view.LocalId).Min()
+            ? _view.VotersWithRestoreSource.Append(_view.LocalId).Min()
             : (_view.VotersWithRestoreSource.Count > 0 ? _view.VotersWithRestoreSource : _view.ConnectedVoters.Append(_view.LocalId)).Min();
         if (restorer == _view.LocalId)
             return DescribeBusyPeer();

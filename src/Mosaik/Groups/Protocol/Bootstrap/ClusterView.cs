@@ -50,8 +50,8 @@ internal sealed record ClusterView
     /// <summary>The connected voters whose handshake says that they have <c>RestoreFrom</c>.</summary>
     public IReadOnlyCollection<PeerId> VotersWithRestoreSource { get; init; } = [];
 
-    /// <summary>The connected voters whose handshake says that they lack <c>RestoreFrom</c>. An earlier release is in neither list.</summary>
-    public IReadOnlyCollection<PeerId> VotersWithoutRestoreSource { get; init; } = [];
+    /// <summary>The address of a peer that the node refuses for its release, or null.</summary>
+    public string? UnsupportedPeer { get; init; }
 
     /// <summary>Another group that already runs on the same replicas, or null if the node knows none.</summary>
     public AnchorGroup? Anchor { get; init; }

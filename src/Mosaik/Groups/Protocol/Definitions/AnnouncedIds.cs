@@ -3,6 +3,6 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// <summary>The cluster ids that one peer announces.</summary>
 internal sealed class AnnouncedIds : List<Guid>
 {
-    /// <summary>Whether the peer has the <c>ClusterId</c> setting, or null for an earlier release, which does not announce that.</summary>
-    public bool? IsConfigured { get; set; }
+    /// <summary>Whether the peer has the <c>ClusterId</c> setting.</summary>
+    public bool IsConfigured { get; set; }
 }

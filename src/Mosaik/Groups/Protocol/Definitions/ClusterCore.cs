@@ -75,13 +75,13 @@ internal sealed class ClusterCore(Guid? configuredId)
 
         // A node that already belongs to the cluster also adopts its peers' other ids, except from a peer that announces any foreign id.
         // A node without the setting recognizes such ids too, once it has seen that its own cluster and the other one are both configured.
-        _hasMetConfiguredMember |= idsPerPeer.Any(ids => ids.IsConfigured == true && ids.Intersect(Ids).Any());
-        var foreignPeers = idsPerPeer.Where(ids => IsForeign(ids) || (_hasMetConfiguredMember && ids.IsConfigured == true && !ids.Intersect(Ids).Any()));
+        _hasMetConfiguredMember |= idsPerPeer.Any(ids => ids.IsConfigured && ids.Intersect(Ids).Any());
+        var foreignPeers = idsPerPeer.Where(ids => IsForeign(ids) || (_hasMetConfiguredMember && ids.IsConfigured && !ids.Intersect(Ids).Any()));
         HashSet<Guid> foreignIds = [.. foreignPeers.SelectMany(static ids => ids)];
 
         // A peer without the setting may have collected the ids of a cluster that this node cannot see. Its ids are needed only once, by a
         // node that replaces it when the setting is first deployed.
-        var sources = idsPerPeer.Where(ids => !hadFoundCluster || ids.IsConfigured != false);
+        var sources = idsPerPeer.Where(ids => !hadFoundCluster || ids.IsConfigured);
         if (IsConfirmed && (HasData || Ids.Count > 0))
             Add(sources.Where(ids => !foreignIds.Overlaps(ids)).SelectMany(static ids => ids));
     }

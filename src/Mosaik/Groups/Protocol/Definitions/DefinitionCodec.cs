@@ -46,7 +46,7 @@ internal static class DefinitionCodec
     /// its configured cluster yet, and <paramref name="isConfigured"/> is false if the node has no <c>ClusterId</c>.
     /// </summary>
     public static byte[] Encode(
-        IEnumerable<(UniqueId Family, DiscoveredGroup Group)> records, IReadOnlyList<Guid>? clusterIds = null, bool isConfirmed = true, bool? isConfigured = null)
+        IEnumerable<(UniqueId Family, DiscoveredGroup Group)> records, IReadOnlyList<Guid>? clusterIds = null, bool isConfirmed = true, bool isConfigured = false)
     {
         clusterIds ??= [];
         var reservedFamilyKey = isConfirmed ? ConfirmedClusterFamilyKey : UnconfirmedClusterFamilyKey;
@@ -54,12 +54,10 @@ internal static class DefinitionCodec
         var record = new PostcardWriter(default);
         try
         {
-            // Earlier releases either skip the cluster record or parse it as a group that matches nothing.
             if (clusterIds.Count > 0)
             {
                 var idBytes = clusterIds.SelectMany(static id => id.ToByteArray(bigEndian: true));
-                byte[] flag = isConfigured is { } value ? [Convert.ToByte(value)] : [];
-                writer.WriteBytes([reservedFamilyKey, .. new byte[FamilyBytes - 1], .. idBytes, .. flag]);
+                writer.WriteBytes([reservedFamilyKey, .. new byte[FamilyBytes - 1], .. idBytes, Convert.ToByte(isConfigured)]);
             }
 
             var textBytes = 0;
@@ -114,11 +112,12 @@ internal static class DefinitionCodec
         var maxFamilyKey = includesUnconfirmed ? UnconfirmedClusterFamilyKey : ConfirmedClusterFamilyKey;
         if (!reader.TryReadBytes(out var record) || record.Length < FamilyBytes || GetFamilyKey(record) > maxFamilyKey)
             return ids;
-        var idCount = Math.Min((record.Length - FamilyBytes) / ClusterIdBytes, ClusterCore.MaxIds);
-        for (var i = 0; i < idCount; i++)
+        var (idCount, extraBytes) = Math.DivRem(record.Length - FamilyBytes, ClusterIdBytes);
+        if (extraBytes == 0)
+            return ids; // malformed, because a flag follows the ids
+        for (var i = 0; i < Math.Min(idCount, ClusterCore.MaxIds); i++)
             ids.Add(new Guid(record.Slice(FamilyBytes + (i * ClusterIdBytes), ClusterIdBytes), bigEndian: true));
-        var extraBytes = (record.Length - FamilyBytes) % ClusterIdBytes;
-        ids.IsConfigured = extraBytes == 0 ? null : record[^extraBytes] == 1;
+        ids.IsConfigured = record[^extraBytes] == 1;
         return ids;
     }
 

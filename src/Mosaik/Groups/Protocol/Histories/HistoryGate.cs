@@ -22,7 +22,7 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// <para>The driver (the group's event loop) routes all bond events and Raft messages through this class, and performs the I/O that is
 /// collected in <c>effects</c>. It ends each iteration (step) with <see cref="EndStep"/>, after flushing the Raft core. It sends the result of
 /// <see cref="TakeClaimFrames"/> before any other frame, so a peer always knows which history a message belongs to.</para>
-/// <para>Old releases send no claims. A group that they created has no history id until it is upgraded.</para>
+/// <para>A group that was stored without a history id gets one from its leader.</para>
 /// </remarks>
 internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log, IRaftMachine machine, GroupHistory? storedHistory)
 {
@@ -37,8 +37,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private long _servingSinceUnixMs;
     private (Term Term, GroupMember Leader)? _lastSeenLeader; // on a learner, for DetectSecondLeaderInTerm
 
-    // A leader that sends no claims, but whose Raft messages prove that it has a different history. Without history ids, neither side can
-    // tell which history is older.
+    // A leader whose Raft messages prove that it has a different history, although its claim does not. Without history ids, neither side
+    // can tell which history is older.
     private GroupMember? _conflictingLeader;
     private bool _isKeptByOperator; // an operator has chosen the local history, so _conflictingLeader no longer fences it
 
@@ -53,12 +53,12 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     /// <summary>Whether this member is the leader of a history without an id, so that the driver must call <see cref="AssignId"/>.</summary>
     /// <remarks>
-    /// A new group gets its id immediately. A group from an old release waits until all voters are upgraded, because a later leader could
+    /// A new group gets its id immediately. A group from an old release waits until all voters are connected, because a later leader could
     /// otherwise miss the id and create a second one.
     /// </remarks>
     public bool NeedsId => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0
         && (_bootstrapEntryHash is not null // a new group
-            || (core.Committed.Term == core.Term && core.Voters.All(IsConnectedWithHistorySupport)));
+            || (core.Committed.Term == core.Term && core.Voters.All(IsConnected)));
 
     /// <summary>Whether the driver must call <see cref="RecordWallTime"/>. This avoids reading the wall clock in every step.</summary>
     public bool NeedsWallTime => (_hasApplicationWrites && _history is { AwaitsFirstWrite: true }) || (_servingSinceUnixMs == 0 && HasReachableQuorum);
@@ -73,10 +73,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// <summary>Whether a peer's latest claim has a history. An empty member has one only while it follows a leader, which may have crashed.</summary>
     public bool BelongsToHistory(PeerId peer) => _peers.GetValueOrDefault(peer) is { Claim.BelongsToHistory: true };
 
-    /// <summary>
-    /// Registers a new bond and the claim from its handshake, which is null for old releases. Returns whether Raft may use the bond.
-    /// </summary>
-    public bool Admit(long bondNumber, GroupMember member, bool isVoter, HistoryClaim? claim, TimeSpan now, RaftEffects effects)
+    /// <summary>Registers a new bond and the claim from its handshake. Returns whether Raft may use the bond.</summary>
+    public bool Admit(long bondNumber, GroupMember member, bool isVoter, HistoryClaim claim, TimeSpan now, RaftEffects effects)
     {
         var peer = _peers[member.PeerId] = new Peer(bondNumber, member, isVoter) { Claim = claim, IsBeingAdmitted = true };
         _hasUnsentClaims = true;
@@ -96,7 +94,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     {
         if (FindPeer(from, bondNumber) is not { } peer)
             return;
-        if (message.Span is [(byte)RaftMessageKind.History, .. var bytes] && peer.Claim is not null)
+        if (message.Span is [(byte)RaftMessageKind.History, .. var bytes])
         {
             if (HistoryClaim.Decode(bytes) is { } claim)
                 peer.Claim = claim;
@@ -237,7 +235,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             return "this node has no copy of the data";
 
         // Also supersede every history that the discarded histories had superseded, in case a node returns with such an old data directory.
-        var inheritedIds = _peers.Values.Select(static peer => peer.Claim?.History).OfType<GroupHistory>()
+        var inheritedIds = _peers.Values.Select(static peer => peer.Claim.History).OfType<GroupHistory>()
             .Where(history => discardedIds.Contains(history.Id)).SelectMany(static history => history.SupersededIds);
         var keptHistory = (_history ?? GroupHistory.CreateWithRetroactiveId(UniqueId.Random(random), wallTime)).ConfirmAndSupersede(discardedIds);
         if (!discardedIds.All(keptHistory.SupersededIds.Contains))
@@ -255,7 +253,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             return null;
         _hasUnsentClaims = false;
         List<OutgoingFrame> frames = [];
-        foreach (var peer in _peers.Values.Where(peer => peer.Claim is not null && !ReferenceEquals(peer.LastSentClaim, Claim)))
+        foreach (var peer in _peers.Values.Where(peer => !ReferenceEquals(peer.LastSentClaim, Claim)))
         {
             peer.LastSentClaim = Claim;
             frames.Add(new OutgoingFrame(peer.BondNumber, IsBroadcast: false, Claim.ToFrame(), FrameKind.Message));
@@ -301,18 +299,18 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private GroupHistory? FindCompatibleLeaderHistory()
     {
-        if (FindLeader() is not { IsHidden: false, IsBeingAdmitted: false, Claim: { } claim } leader)
+        if (FindLeader() is not { IsHidden: false, IsBeingAdmitted: false, Claim: var claim } leader)
             return null;
         return AllowsRaftTraffic(HistoryRule.Compare(Claim, self, claim, leader.Member)) ? claim.History : null;
     }
 
     // If the winner may have writes, this member must await that data when it rejoins, instead of bootstrapping an empty group.
     private HistoryDiscard CreateDiscard(Peer winner) =>
-        new(winner.Member.PeerId, Claim.Id, _hasApplicationWrites, AwaitsData: winner.Claim is null or { HasWrites: true });
+        new(winner.Member.PeerId, Claim.Id, _hasApplicationWrites, AwaitsData: winner.Claim.HasWrites);
 
-    /// <summary>Whether a voter is this member, or is connected and supports history ids.</summary>
-    public bool IsConnectedWithHistorySupport(GroupMember voter) =>
-        voter == self || (_peers.TryGetValue(voter.PeerId, out var peer) && peer.Member == voter && peer is { Claim: not null, IsHidden: false });
+    /// <summary>Whether a voter is this member, or has a bond that Raft may use.</summary>
+    public bool IsConnected(GroupMember voter) =>
+        voter == self || (_peers.TryGetValue(voter.PeerId, out var peer) && peer.Member == voter && !peer.IsHidden);
 
     private void UpdateHistoryAndWrites()
     {
@@ -392,19 +390,18 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             static peer => peer is { IsVoter: true, Relation: HistoryRelation.LocalIsOlder or HistoryRelation.LocalIsYounger });
 
         // A learner does not report a rival that supersedes its history. Either the learner's voters report it, or the learner joins the rival.
-        if (!core.CanVote && rival?.Claim?.History is { } rivalHistory && rivalHistory.Supersedes(Claim.Id))
+        if (!core.CanVote && rival?.Claim.History is { } rivalHistory && rivalHistory.Supersedes(Claim.Id))
             rival = null;
         if (rival is null && !IsFenced)
             return null;
-        var otherHistoryId = _history?.FencedBy ?? rival?.Claim?.Id ?? GroupHistory.NoId;
+        var otherHistoryId = _history?.FencedBy ?? rival?.Claim.Id ?? GroupHistory.NoId;
         return new HistoryConflict(otherHistoryId, (rival?.Member ?? _conflictingLeader)?.PeerId, IsFenced);
     }
 
     // Compares the histories. A peer of the same history contributes what it knows, and a voter of an older history fences this member.
     private void ApplyClaim(Peer peer)
     {
-        if (peer.Claim is not { } claim)
-            return;
+        var claim = peer.Claim;
         peer.Relation = HistoryRule.Compare(Claim, self, claim, peer.Member);
         _hasApplicationWrites |= peer.Relation == HistoryRelation.Same && claim.HasWrites;
         if (claim.History is not { } history)
@@ -438,10 +435,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private void UpdateVisibility(Peer peer, bool isAllowed, TimeSpan now, RaftEffects effects)
     {
-        // Raft has missed the messages of a hidden bond, so such a bond is closed and reconnected instead of being made visible again. A
-        // peer that sends no claims is disconnected instead of hidden, because it could not tell that it is being ignored.
-        var mustClose = isAllowed ? peer.IsHidden : peer is { IsHidden: false, IsBeingAdmitted: false, Claim: null };
-        if (mustClose)
+        // Raft has missed the messages of a hidden bond, so such a bond is closed and reconnected instead of being made visible again.
+        if (isAllowed && peer.IsHidden)
             Close(peer, CloseCode.Cancelled, now, effects);
         else if (!isAllowed)
             Hide(peer, now, effects);
@@ -467,8 +462,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
         public bool IsVoter => isVoter;
 
-        /// <summary>The peer's last claim, or null if the peer runs a release that sends no claims.</summary>
-        public HistoryClaim? Claim { get; set; }
+        /// <summary>The peer's last claim.</summary>
+        public required HistoryClaim Claim { get; set; }
 
         public HistoryClaim? LastSentClaim { get; set; }
 

@@ -14,7 +14,8 @@ namespace Mosaik.Groups.Protocol.Layouts;
 /// <param name="MemberCount">The number of members that the sender is connected to, plus one for the sender.</param>
 internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int MemberCount)
 {
-    private const byte KeysMayGrowFlag = 1, RefusesSkippedValuesFlag = 2, RejectsUnknownSubclassesFlag = 4;
+    private const byte KeysMayGrowFlag = 1; // always set, because release 0.3 checks it
+    private const byte RefusesSkippedValuesFlag = 2, RejectsUnknownSubclassesFlag = 4;
 
     /// <inheritdoc cref="GroupLayouts.Query"/>
     public Layout? Query { get; init; }
@@ -24,9 +25,6 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
 
     /// <summary>The schema of the sender's JSON queries; null for another format, or if its version of this library does not announce it.</summary>
     public Layout? JsonQuerySchema { get; init; }
-
-    /// <summary>Whether the sender's version of this library replicates keys that it cannot decode.</summary>
-    public bool KeysMayGrow { get; init; }
 
     /// <summary>Whether the sender's strictness level makes it stop at a command with a value that it would have to skip.</summary>
     public bool RefusesSkippedValues { get; init; }
@@ -47,15 +45,13 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
             return null;
         if (!reader.TryReadBytes(out var data) || !reader.TryReadBytes(out var query) || !reader.TryReadBytes(out var result))
             return null;
-        if (Layout.Decode(data) is not { } layout)
+        if (Layout.Decode(data) is not { } layout || !reader.TryReadByte(out var flags))
             return null;
-        var flags = reader.TryReadByte(out var bits) ? bits : 0;
         return new LayoutClaim(layout, (LocalProgress)progress, (int)members)
         {
             Query = Layout.Decode(query),
             Result = Layout.Decode(result),
             JsonQuerySchema = reader.TryReadBytes(out var json) && Layout.Decode(json) is { Roles.Length: 1 } schema ? schema : null,
-            KeysMayGrow = (flags & KeysMayGrowFlag) != 0,
             RefusesSkippedValues = (flags & RefusesSkippedValuesFlag) != 0,
             RejectsUnknownSubclasses = (flags & RejectsUnknownSubclassesFlag) != 0,
         };
@@ -68,7 +64,7 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
         writer.WriteCount(MemberCount);
         foreach (var layout in (ReadOnlySpan<Layout?>)[Data, Query, Result])
             writer.WriteBytes(layout is null ? [] : layout.Encoded.Span);
-        writer.WriteByte((byte)((KeysMayGrow ? KeysMayGrowFlag : 0) | (RefusesSkippedValues ? RefusesSkippedValuesFlag : 0)
+        writer.WriteByte((byte)(KeysMayGrowFlag | (RefusesSkippedValues ? RefusesSkippedValuesFlag : 0)
             | (RejectsUnknownSubclasses ? RejectsUnknownSubclassesFlag : 0)));
         if (JsonQuerySchema is not null)
             writer.WriteBytes(JsonQuerySchema.Encoded.Span);

@@ -24,8 +24,8 @@ internal sealed class BondTable
     /// <summary>Whether any connected member is known to have log entries.</summary>
     public bool AnyHasLog => _bonds.Exists(static bond => bond.HasLog);
 
-    /// <summary>Whether all connected members support pre-vote. Rust nodes and earlier releases do not.</summary>
-    public bool AllSupportPreVote => _bonds.TrueForAll(static bond => bond.SupportsPreVote);
+    /// <summary>Whether all connected members support pre-vote. Rust nodes do not.</summary>
+    public bool AllSupportPreVote => _bonds.TrueForAll(static bond => bond.SupportsExtensions);
 
     public List<BondView>.Enumerator GetEnumerator() => _bonds.GetEnumerator();
 

@@ -27,9 +27,6 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// </summary>
     public bool IsVoterOrStandby { get; } = isVoter;
 
-    /// <inheritdoc cref="BondTraits.SupportsBootstrapQuorum"/>
-    public bool SupportsBootstrapQuorum => (traits & BondTraits.SupportsBootstrapQuorum) != BondTraits.None;
-
     /// <inheritdoc cref="BondTraits.Durable"/>
     public bool IsDurable => (traits & BondTraits.Durable) != BondTraits.None;
 
@@ -41,21 +38,6 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
 
     /// <inheritdoc cref="BondTraits.SharedHeartbeat"/>
     public bool HasSharedHeartbeat => (traits & BondTraits.SharedHeartbeat) != BondTraits.None;
-
-    /// <inheritdoc cref="BondTraits.AnnouncesDeparture"/>
-    public bool AnnouncesDeparture => (traits & BondTraits.AnnouncesDeparture) != BondTraits.None;
-
-    /// <inheritdoc cref="BondTraits.PreVote"/>
-    public bool SupportsPreVote => (traits & BondTraits.PreVote) != BondTraits.None;
-
-    /// <inheritdoc cref="BondTraits.ReducedVoterSets"/>
-    public bool SupportsReducedVoterSets => (traits & BondTraits.ReducedVoterSets) != BondTraits.None;
-
-    /// <inheritdoc cref="BondTraits.VerifiesState"/>
-    public bool VerifiesState => (traits & BondTraits.VerifiesState) != BondTraits.None;
-
-    /// <inheritdoc cref="BondTraits.ReportsLatency"/>
-    public bool ReportsLatency => (traits & BondTraits.ReportsLatency) != BondTraits.None;
 
     public PeerLatency Latency => field ??= new();
 
@@ -151,43 +133,21 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     public PartitionSide? Side { get; set; }
 }
 
-/// <summary>The optional capabilities and facts that a peer announces in its handshake.</summary>
+/// <summary>The facts that a peer announces in its handshake.</summary>
 [Flags]
 internal enum BondTraits
 {
     None = 0,
 
-    /// <summary>
-    /// The peer supports bootstrapping when more voters are present than configured (see <see cref="Voting.BootstrapQuorum"/>).
-    /// </summary>
-    SupportsBootstrapQuorum = 1,
-
     /// <summary>The peer has a disk. In Majority mode, it acknowledges only durable entries and restarts as the same member.</summary>
-    Durable = 2,
+    Durable = 1,
 
     /// <summary>At the time of the handshake, the peer had never observed a Raft term in this group.</summary>
-    New = 4,
+    New = 2,
 
     /// <summary>The peer is new, and may start the group's first election without the usual delay (<see cref="Voting.EarlyElection"/>).</summary>
-    BootstrapsEarly = 8,
+    BootstrapsEarly = 4,
 
     /// <summary>The connection has one heartbeat for all groups, which can replace Raft heartbeats and their responses.</summary>
-    SharedHeartbeat = 16,
-
-    /// <summary>
-    /// The peer notifies other members before it leaves. As the leader, it also tells a departing member when that member may disconnect.
-    /// </summary>
-    AnnouncesDeparture = 32,
-
-    /// <summary>The peer understands the pre-vote messages.</summary>
-    PreVote = 64,
-
-    /// <summary>The peer supports a voter set that is temporarily below its configured size (<see cref="Voting.ReducedVoterSetRules"/>).</summary>
-    ReducedVoterSets = 128,
-
-    /// <summary>The peer understands the messages that compare the members' states (<see cref="Verifying.StateVerifier"/>).</summary>
-    VerifiesState = 256,
-
-    /// <summary>The peer answers latency probes (<see cref="LatencySurvey"/>).</summary>
-    ReportsLatency = 512,
+    SharedHeartbeat = 8,
 }

@@ -16,29 +16,29 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
     public UniqueId? Lineage { get; private set; }
 
     /// <summary>
-    /// Whether the group has ever had a legacy peer (one without the .NET extensions, such as a Rust node). If so, log matching does not
+    /// Whether the group has ever had a Rust peer (one without the .NET extensions). If so, log matching does not
     /// hold.
     /// </summary>
-    public bool HasHadLegacyPeer { get; private set; }
+    public bool HasHadRustPeer { get; private set; }
 
     /// <summary>
-    /// Whether log matching holds for entries of this term. Legacy peers break it in two ways. Their terms have no random part, so two leaders
+    /// Whether log matching holds for entries of this term. Rust peers break it in two ways. Their terms have no random part, so two leaders
     /// can share a term. They can also keep conflicting entries that precede a matching entry.
     /// </summary>
-    public bool HasLogMatching(Term term) => hasSingleBootstrap || (term != Term.One && !HasHadLegacyPeer);
+    public bool HasLogMatching(Term term) => hasSingleBootstrap || (term != Term.One && !HasHadRustPeer);
 
     /// <summary>
     /// Whether the local entries of term 1 are known to equal the sender's entries. The lineage ids decide if both are known and reliable.
     /// Otherwise <c>SharesBootstrap</c> decides, which records that the local log was already compared with that peer's log, or copied from it.
     /// </summary>
     public bool AgreesWith(BondView sender, UniqueId? lineage) =>
-        !HasHadLegacyPeer && lineage is not null && Lineage is not null ? lineage == Lineage : sender.SharesBootstrap;
+        !HasHadRustPeer && lineage is not null && Lineage is not null ? lineage == Lineage : sender.SharesBootstrap;
 
     /// <summary>Whether a lineage is known to belong to a different bootstrap.</summary>
     public bool IsDifferentLineage(UniqueId? lineage) =>
-        !hasSingleBootstrap && !HasHadLegacyPeer && lineage is not null && Lineage is not null && lineage != Lineage;
+        !hasSingleBootstrap && !HasHadRustPeer && lineage is not null && Lineage is not null && lineage != Lineage;
 
-    public void Restore(UniqueId? lineage, bool hasHadLegacyPeer) => (Lineage, HasHadLegacyPeer) = (lineage, hasHadLegacyPeer);
+    public void Restore(UniqueId? lineage, bool hasHadRustPeer) => (Lineage, HasHadRustPeer) = (lineage, hasHadRustPeer);
 
     /// <summary>Starts a new lineage, because this node is the leader of term 1.</summary>
     public void StartLineage(GroupMember self) => Lineage = hasSingleBootstrap ? null : Raft.Lineage.Compute(self);
@@ -49,7 +49,7 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
         if (hasSingleBootstrap)
             return;
 
-        // A legacy leader sends no lineage id. The id can be computed only in term 1, whose leader has bootstrapped the group.
+        // A Rust leader sends no lineage id. The id can be computed only in term 1, whose leader has bootstrapped the group.
         leader.SharesBootstrap = true;
         if (leader.SupportsExtensions)
             Lineage = lineage;
@@ -78,15 +78,15 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
     }
 
     /// <summary>
-    /// Records that a legacy peer has joined. If the local log is already known to match the leader's log, it need not be compared again.
+    /// Records that a Rust peer has joined. If the local log is already known to match the leader's log, it need not be compared again.
     /// </summary>
     /// <param name="verifiedLeader">The leader whose log is known to match the local one, or null.</param>
-    public void OnLegacyPeerJoined(BondView? verifiedLeader)
+    public void OnRustPeerJoined(BondView? verifiedLeader)
     {
         if (hasSingleBootstrap)
             return;
-        if (!HasHadLegacyPeer && verifiedLeader is not null)
+        if (!HasHadRustPeer && verifiedLeader is not null)
             verifiedLeader.SharesBootstrap = true;
-        HasHadLegacyPeer = true;
+        HasHadRustPeer = true;
     }
 }

@@ -74,8 +74,8 @@ internal interface IRaftMachine
     }
 
     /// <summary>Captures the current state for hashing. Returns null if the state cannot be compared.</summary>
-    /// <param name="hasHadLegacyPeer">Whether the state may come from a Rust member, which serializes a collection's values again.</param>
-    Verifying.StateHasher? CaptureState(bool hasHadLegacyPeer) => null;
+    /// <param name="hasHadRustPeer">Whether the state may come from a Rust member, which serializes a collection's values again.</param>
+    Verifying.StateHasher? CaptureState(bool hasHadRustPeer) => null;
 
     /// <summary>Resets the state machine to its initial state. Returns false if that is not supported.</summary>
     bool TryReset();

@@ -134,7 +134,7 @@ internal sealed partial class RaftCore
         var blocker = FeatureLevelBlocker.Find(level, _settings, _bonds, _log.Configs, VoterRecords);
         if (blocker is not { NeedsUpgrade: true } && IsOnline) // the leader may know an absent voter that this member has never met
         {
-            _leadership?.ActivateFeatureLevel(level, _settings, VoterRecords);
+            _leadership?.ActivateFeatureLevel(level);
             if (LeaderBond is { } leader)
                 _step.Send(leader, RaftFrames.EncodeActivateLevel(level));
         }
@@ -189,7 +189,7 @@ internal sealed partial class RaftCore
     {
         if (message is not [_, var level, ..] || level > _settings.MaxLevel)
             return false;
-        _leadership?.ActivateFeatureLevel(level, _settings, VoterRecords);
+        _leadership?.ActivateFeatureLevel(level);
         return true;
     }
 

@@ -42,11 +42,11 @@ internal sealed partial class RaftCore
         BeginInput(now, effects);
 
         // Deconstruction makes the compiler reject a new field that is not restored here.
-        var (term, vote, commitIndex, lineage, hasHadLegacyPeer, knownPeers, watermarks) = state;
+        var (term, vote, commitIndex, lineage, hasHadRustPeer, knownPeers, watermarks) = state;
         (_term, _votedFor) = (term, vote);
 
-        // The lineage is the id that the log received when it was created. A legacy peer runs the Rust implementation.
-        _bootstrapHistory.Restore(lineage, hasHadLegacyPeer);
+        // The lineage is the id that the log received when it was created.
+        _bootstrapHistory.Restore(lineage, hasHadRustPeer);
 
         // Watermarks are the durable positions that peers have reported. They expose a peer that restarts from an old copy of its disk.
         _staleCopyDetector.Restore(watermarks);
@@ -62,7 +62,7 @@ internal sealed partial class RaftCore
         // have been alone, because no other member can have state in that case.
         if (!_term.IsZero)
             _earlyElection.OnStateRestored();
-        if (!_term.IsZero && (_settings.IsMajorityMode || hasHadLegacyPeer || knownPeers.Count > 0))
+        if (!_term.IsZero && (_settings.IsMajorityMode || hasHadRustPeer || knownPeers.Count > 0))
             _earlyElection.Disable();
         EndInput();
     }
@@ -127,7 +127,7 @@ internal sealed partial class RaftCore
         if (_log.PendingWrite is not { } writes)
             return;
         var state = new HardState(
-            _term, _votedFor, KnownCommit.Index, _bootstrapHistory.Lineage, _bootstrapHistory.HasHadLegacyPeer,
+            _term, _votedFor, KnownCommit.Index, _bootstrapHistory.Lineage, _bootstrapHistory.HasHadRustPeer,
             _restartBarrier.KnownPeers, _staleCopyDetector.Watermarks);
 
         // Tells the storage whether it may take a snapshot now, and at which position.

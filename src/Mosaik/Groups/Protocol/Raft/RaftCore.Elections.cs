@@ -196,7 +196,7 @@ internal sealed partial class RaftCore
         var progress = _quorum.CreateProgressTracker(election, _log.Last);
         _election = null;
         _preVote = null;
-        _leadership = new Leadership(_settings, _step, _bonds, _log, _pendingCalls, progress, _partitionTieBreak, _departure, _term)
+        _leadership = new Leadership(_settings, _step, _bonds, _log, _pendingCalls, progress, _partitionTieBreak, _departure, _knownMembers, _term)
         {
             PlacementReview = _settings.IsMajorityMode ? new(_settings, _step, _bonds, progress, _latencySurvey) : null,
         };

@@ -15,7 +15,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 // bootstrap the group separately, with different entries at the same index and term. Each bootstrap therefore has an id, the lineage.
 //
 // An AcceptedLeader ("leader") holds this follower's own progress with the current leader.
-// A message's Tail holds optional fields. Only .NET peers (SupportsExtensions) understand them, and legacy (Rust) peers do not.
+// A message's Tail holds optional fields. Only .NET peers (SupportsExtensions) understand them, and Rust peers do not.
 // Message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
@@ -261,7 +261,7 @@ internal sealed partial class RaftCore
         leader.IsLogVerified = true;
         _electionTimer.OnCaughtUp();
         _electionTimer.SkipBootstrapDelay();
-        _legacyBatchLimit.OnCatchUpCompleted();
+        _rustBatchLimit.OnCatchUpCompleted();
         _restartBarrier.OnLogVerified();
         leader.QueueResponse(bond, index, _quorum.CountsTowardQuorum ? Vote.Granted : Vote.Abstained);
         _log.CommitUpTo(Math.Min(leaderCommit.Value, index), mayDefer: mayDefer);
@@ -270,8 +270,8 @@ internal sealed partial class RaftCore
     /// <summary>Adopts the leader's lineage once the logs match from index 1. Returns false if a required truncation fails.</summary>
     private bool TryAdoptLineage(BondView leader, UniqueId? lineage, Term term, ulong verifiedIndex, bool wasEmpty)
     {
-        // Index and term are ambiguous only in term 1, which every bootstrap uses, or with legacy (Rust) peers, whose leaders can share a term.
-        var needsLineage = _log.Store.TermAt(LogIndex.One) == Term.One || _bootstrapHistory.HasHadLegacyPeer;
+        // Index and term are ambiguous only in term 1, which every bootstrap uses, or with Rust peers, whose leaders can share a term.
+        var needsLineage = _log.Store.TermAt(LogIndex.One) == Term.One || _bootstrapHistory.HasHadRustPeer;
         if (!needsLineage || _bootstrapHistory.AgreesWith(leader, lineage))
             return true;
 
@@ -328,7 +328,7 @@ internal sealed partial class RaftCore
         if (bond.SupportsExtensions)
             return;
 
-        // A legacy peer's connection also closes if a catch-up response is oversized. Back off, so that this lagging member does not
+        // A Rust peer's connection also closes if a catch-up response is oversized. Back off, so that this lagging member does not
         // depose a leader that the other members still follow.
         _electionTimer.OnCatchUpAborted();
         _electionTimer.Restart();

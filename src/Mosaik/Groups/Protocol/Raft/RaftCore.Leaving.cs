@@ -20,9 +20,6 @@ internal sealed partial class RaftCore
     /// <summary>Whether this node leads, and another member could take over.</summary>
     public bool HasSuccessor => _leadership is { HasSuccessor: true };
 
-    /// <summary>Whether the log stores a target size, as after a resize or a feature level activation. Earlier releases cannot read it.</summary>
-    public bool IsResized => _log.Configs.Current?.TargetSize is not null;
-
     /// <summary>The voter count, zone, name and feature levels (state machine versions) that this node announces in a handshake.</summary>
     public MemberProfile Profile => _settings.IsMajorityMode
         ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name)

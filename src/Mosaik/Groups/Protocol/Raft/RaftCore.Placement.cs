@@ -78,20 +78,20 @@ internal sealed partial class RaftCore
     // and not for a learner, which may be a distant reader or a tool that must not restart the leader-only services.
     private bool OnLatencyProbe(BondView bond, ReadOnlySpan<byte> message)
     {
-        if (!bond.ReportsLatency || message is not [_, var flags, ..] || (flags & LatencySurvey.LeaderlessFlag) == 0)
+        if (!_settings.IsMajorityMode || message is not [_, var flags, ..] || (flags & LatencySurvey.LeaderlessFlag) == 0)
             return _latencySurvey.TryReceiveProbe(bond, message);
         if (!HasLeaderContact || LeaderBond is not { } leader || leader == bond)
             return true;
         var report = _latencySurvey.CreateReport();
         _step.Send(bond, (report with { Witness = (leader.Peer, _bonds.Count) }).Encode());
-        if (bond.IsVoterOrStandby && leader.ReportsLatency && IsCommittedVoter && IsInSync && MayCampaign && !_quorum.QuorumStatus.LacksQuorum)
+        if (bond.IsVoterOrStandby && IsCommittedVoter && IsInSync && MayCampaign && !_quorum.QuorumStatus.LacksQuorum)
             _step.Send(leader, (report with { Witness = (bond.Peer, _bonds.Count) }).Encode());
         return true;
     }
 
     private bool OnLatencyReport(BondView bond, ReadOnlySpan<byte> message)
     {
-        if (!bond.ReportsLatency || LatencyReport.Read(message[1..]) is not { } report)
+        if (!_settings.IsMajorityMode || LatencyReport.Read(message[1..]) is not { } report)
             return false;
         if (report.Witness is not { } witness)
             bond.Latency.OnReport(report, _step.Now);

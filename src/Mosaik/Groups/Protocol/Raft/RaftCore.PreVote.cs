@@ -96,7 +96,7 @@ internal sealed partial class RaftCore
 
     private bool TryHandlePreVote(BondView bond, RaftMessageKind kind, ReadOnlySpan<byte> message)
     {
-        if (!bond.SupportsPreVote || !PreVote.TryRead(message, out var request))
+        if (!bond.SupportsExtensions || !PreVote.TryRead(message, out var request))
             return false;
         if (kind == RaftMessageKind.PreVote)
             OnPreVote(bond, request);

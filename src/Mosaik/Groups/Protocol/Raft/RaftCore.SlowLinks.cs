@@ -20,7 +20,7 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Reports whether this node is isolated only because its peers are at their connection limit, or because it is suspended. Such a node
+    /// Reports whether this node is suspended, or is isolated from running peers by their connection limit or their release. Such a node
     /// must not become the leader.
     /// </summary>
     public void SetIsolatedByConnectionLimit(bool isIsolated, TimeSpan now, RaftEffects effects)

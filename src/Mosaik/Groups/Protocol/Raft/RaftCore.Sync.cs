@@ -21,13 +21,13 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     BondTable ISyncHost.Bonds => _bonds;
 
-    LegacyBatchLimit ICatchUpHost.LegacyBatchLimit => _legacyBatchLimit;
+    RustBatchLimit ICatchUpHost.RustBatchLimit => _rustBatchLimit;
 
     bool ISyncHost.IsLeader => _leadership is not null;
 
     bool ISyncHost.IsOnline => IsInSync;
 
-    bool ISyncHost.HasHadLegacyPeer => _bootstrapHistory.HasHadLegacyPeer;
+    bool ISyncHost.HasHadRustPeer => _bootstrapHistory.HasHadRustPeer;
 
     TimeSpan ISyncHost.Now => _step.Now;
 

@@ -51,7 +51,7 @@ internal sealed partial class RaftCore
     private readonly RandomSource _random;
     private readonly ISyncScheme _syncScheme;
     private readonly SyncProvider _syncProvider;
-    private readonly LegacyBatchLimit _legacyBatchLimit; // limits catch-up requests to legacy peers, which lack the .NET protocol extensions
+    private readonly RustBatchLimit _rustBatchLimit; // limits catch-up requests to Rust peers, which lack the .NET protocol extensions
     private readonly BondTable _bonds = new();
     private readonly StepContext _step; // the time and the effects of the current input, set by BeginInput
     private readonly PendingCalls _pendingCalls;
@@ -96,7 +96,7 @@ internal sealed partial class RaftCore
         _step = new StepContext(_bonds);
         _bootstrapHistory = new BootstrapHistory(_bonds, hasSingleBootstrap: settings.IsMajorityMode);
         _pendingCalls = new PendingCalls(random, machine, settings.IsMajorityMode);
-        _legacyBatchLimit = new LegacyBatchLimit(settings.MaxReplayResponseBytes);
+        _rustBatchLimit = new RustBatchLimit(settings.MaxReplayResponseBytes);
         _log = new RaftLog(settings, log, machine, _pendingCalls, _bootstrapHistory, _step, _syncScheme.RetainsFullLog, OnCommitted);
         _staleCopyDetector = new StaleCopyDetector(settings, _step, _bonds, _log);
         _restartBarrier = new RestartBarrier(settings, _step, _bonds);
@@ -270,7 +270,7 @@ internal sealed partial class RaftCore
     /// <summary>
     /// Reports a new bond, which replaces any existing bond with the same peer. Frames address the bond by <paramref name="number"/>, which
     /// must exceed all earlier numbers. <paramref name="supportsExtensions"/> is true if both nodes support the .NET protocol extensions.
-    /// The peer has announced its role, its <paramref name="traits"/> (capabilities) and its <paramref name="profile"/> (settings such as its zone).
+    /// The peer has announced its role, its <paramref name="traits"/> and its <paramref name="profile"/> (settings such as its zone).
     /// </summary>
     public void OnBondUp(
         long number, GroupMember member, bool supportsExtensions, bool isVoter, TimeSpan now, RaftEffects effects, BondTraits traits = BondTraits.None,
@@ -441,7 +441,7 @@ internal sealed partial class RaftCore
         if (!bond.SupportsExtensions)
         {
             var verifiedLeader = _acceptedLeader is { IsLogVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null;
-            _bootstrapHistory.OnLegacyPeerJoined(verifiedLeader);
+            _bootstrapHistory.OnRustPeerJoined(verifiedLeader);
         }
 
         _staleCopyDetector.OnBondUp(bond, _term);
@@ -468,7 +468,7 @@ internal sealed partial class RaftCore
         _leadership?.Quiescence.End();
         _syncProvider.OnBondDown(bond); // must run before the leader discards the peer's match index
         _leadership?.OnBondDown(bond);
-        _legacyBatchLimit.OnBondDown(peer);
+        _rustBatchLimit.OnBondDown(peer);
         if (_acceptedLeader is { } leader && leader.Member.PeerId == peer)
             OnLeaderDisconnected(leader, bond);
         CatchUp?.OnBondDown(bond);

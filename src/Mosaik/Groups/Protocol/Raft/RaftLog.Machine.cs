@@ -166,7 +166,8 @@ internal sealed partial class RaftLog
                 _step.RaiseEvent(new RaftEvent.VoterAdded(entry.Subject, logIndex, voterCount));
                 break;
             case ConfigChangeKind.Activate:
-                _step.RaiseEvent(new RaftEvent.LevelActivated(entry.Level, logIndex));
+                if (entry.Level > _settings.BaselineLevel) // a lower level prevents no rollback, and every new group has one
+                    _step.RaiseEvent(new RaftEvent.LevelActivated(entry.Level, logIndex));
                 break;
             case ConfigChangeKind.Seal: // a sealed group is read-only
                 _step.RaiseEvent(new RaftEvent.SealChanged(entry.IsSealed, logIndex));

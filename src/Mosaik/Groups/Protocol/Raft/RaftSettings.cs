@@ -128,6 +128,9 @@ internal sealed record RaftSettings
     /// <summary>The highest feature level (version of the state machine's behavior) that this node supports.</summary>
     public int MaxLevel { get; init; } = 1;
 
+    /// <summary>The feature level that this node activates without a request while it leads. The previous release supports that level.</summary>
+    public int BaselineLevel { get; init; } = 1;
+
     /// <summary>Whether a catch-up compares the payloads of existing entries with the leader's entries, in addition to their terms.</summary>
     public bool VerifyEntryBytes { get; init; } = true;
 

@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 internal interface ICatchUpHost : ISyncHost
 {
     /// <summary>The batch size limit for requests to Rust peers. It is kept across catch-ups.</summary>
-    LegacyBatchLimit LegacyBatchLimit { get; }
+    RustBatchLimit RustBatchLimit { get; }
 
     RandomSource Random { get; }
 

@@ -34,7 +34,7 @@ internal interface ISyncHost
     /// Whether the group has ever had a member that speaks only the base protocol of the Rust implementation. Two entries with the same
     /// cursor may then differ.
     /// </summary>
-    bool HasHadLegacyPeer { get; }
+    bool HasHadRustPeer { get; }
 
     bool IsLeader { get; }
 

@@ -27,8 +27,8 @@ internal sealed partial class LogReplayCatchUp
             end = Math.Min(end, start + (ulong)Host.Settings.ReplayBatchSize - overlapCount);
             if (ChooseSource(start, ref end) is not { } source)
                 return;
-            if (IsLegacy(source))
-                end = Math.Min(end, start + (ulong)Host.LegacyBatchLimit.MaxEntries);
+            if (IsRust(source))
+                end = Math.Min(end, start + (ulong)Host.RustBatchLimit.MaxEntries);
             SendRequest(source, start, end);
         }
     }
@@ -77,15 +77,15 @@ internal sealed partial class LogReplayCatchUp
         return !isAnyBusy && CanRequestFromLeader ? Leader.Peer : null;
     }
 
-    // A legacy peer, such as a Rust node, lacks the .NET protocol extensions. An oversized response from it closes the connection.
-    private bool IsLegacy(PeerId peer) => Host.Bonds.Find(peer) is { SupportsExtensions: false };
+    // A Rust peer lacks the .NET protocol extensions. An oversized response from it closes the connection.
+    private bool IsRust(PeerId peer) => Host.Bonds.Find(peer) is { SupportsExtensions: false };
 
     private void SendRequest(PeerId source, ulong start, ulong end)
     {
         _ranges.AddRequest(source, start, end, Host.Now);
         var range = LogRange.FromBounds(GetRequestStart(start), end - 1);
-        if (IsLegacy(source))
-            Host.LegacyBatchLimit.OnRequest(source, range.Count);
+        if (IsRust(source))
+            Host.RustBatchLimit.OnRequest(source, range.Count);
         Host.Send(source, ReplayMessage.EncodeFetchRequest(range));
     }
 

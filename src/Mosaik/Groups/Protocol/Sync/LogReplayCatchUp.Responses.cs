@@ -20,9 +20,9 @@ internal sealed partial class LogReplayCatchUp
         // Because of the overlap, two requests can start at the same index. Choose a request whose range contains the whole response.
         var range = _ranges.FindInFlight(
             sender.Peer, r => GetRequestStart(r.Start) == response.Range.Start.Value && response.Range.End.Value < r.End);
-        // Requests to a legacy (Rust) peer, which lacks the .NET extensions, are sized adaptively. An oversized response closes the connection.
+        // Requests to a Rust peer, which lacks the .NET extensions, are sized adaptively. An oversized response closes the connection.
         if (!sender.SupportsExtensions)
-            Host.LegacyBatchLimit.OnResponse(sender.Peer, response.Entries.Count, response.Entries.Size);
+            Host.RustBatchLimit.OnResponse(sender.Peer, response.Entries.Count, response.Entries.Size);
         if (response.Entries.Count == 0)
         {
             // The peer cannot serve the entries, so drop all requests to it.

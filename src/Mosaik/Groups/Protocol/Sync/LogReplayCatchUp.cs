@@ -52,8 +52,8 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         var limits = new FetchLimits(host.Settings.ReplayFetchTimeout, MaxBackoff, MaxWindow: 1, MaxBatch: host.Settings.ReplayBatchSize);
         _ranges = new RangeFetcher<EntryBlock>(limits);
         _nextAvailabilityRequestAt = host.Now;
-        _usesOnlyLeader = host.HasHadLegacyPeer; // an overlap then proves nothing about a follower's log (see HasAmbiguousTerms)
-        host.LegacyBatchLimit.Reset(); // the adaptive size limit for requests to legacy peers
+        _usesOnlyLeader = host.HasHadRustPeer; // an overlap then proves nothing about a follower's log (see HasAmbiguousTerms)
+        host.RustBatchLimit.Reset(); // the adaptive size limit for requests to Rust peers
         Restart();
     }
 
@@ -125,8 +125,8 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         _ranges.Restart(1, TargetIndex + 1);
     }
 
-    // Equal index and term do not imply equal entries in term 1, which every bootstrap uses, or in a group with legacy (Rust) members.
-    private bool HasAmbiguousTerms => !Host.Log.Last.Index.IsZero && (Host.HasHadLegacyPeer || Host.Log.TermAt(LogIndex.One) == Term.One);
+    // Equal index and term do not imply equal entries in term 1, which every bootstrap uses, or in a group with Rust members.
+    private bool HasAmbiguousTerms => !Host.Log.Last.Index.IsZero && (Host.HasHadRustPeer || Host.Log.TermAt(LogIndex.One) == Term.One);
 
     private bool NeedsByteComparison => !Host.Settings.IsMajorityMode && HasAmbiguousTerms && !Host.AgreesOnBootstrap(Leader, LeaderLineage);
 

@@ -10,21 +10,21 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <remarks>
 /// A member first asks which range is available, and then fetches parts of it. A response is limited to the configured batch size and to
 /// 4 MiB, although a single entry may be larger. It can carry the lineage, an id that tells separately bootstrapped logs apart. Peers without
-/// the .NET protocol extensions, such as Rust nodes, are served by <see cref="LegacyReplayServer"/>.
+/// the .NET protocol extensions, such as Rust nodes, are served by <see cref="RustReplayServer"/>.
 /// </remarks>
 internal sealed class LogReplayProvider : SyncProvider
 {
     private readonly ISyncHost _host;
-    private readonly LegacyReplayServer _legacyServer;
+    private readonly RustReplayServer _rustServer;
     private readonly List<LogEntry> _responseEntries = [];
 
     public LogReplayProvider(ISyncHost host)
     {
         _host = host;
-        _legacyServer = new LegacyReplayServer(host, () => ServableRange);
+        _rustServer = new RustReplayServer(host, () => ServableRange);
     }
 
-    public override TimeSpan NextDeadline => _legacyServer.NextDeadline;
+    public override TimeSpan NextDeadline => _rustServer.NextDeadline;
 
     private LogRange ServableRange
     {
@@ -45,7 +45,7 @@ internal sealed class LogReplayProvider : SyncProvider
             case null:
                 return SyncMessageResult.Malformed;
             case ReplayMessage.AvailabilityRequest when !sender.SupportsExtensions:
-                _legacyServer.OnAvailabilityRequest(sender);
+                _rustServer.OnAvailabilityRequest(sender);
                 return SyncMessageResult.Handled;
             case ReplayMessage.AvailabilityRequest:
                 _host.Send(sender.Peer, ReplayMessage.EncodeAvailabilityResponse(ServableRange, _host.LineageToSend));
@@ -53,7 +53,7 @@ internal sealed class LogReplayProvider : SyncProvider
             case ReplayMessage.FetchRequest request when request.Range.IsEmpty:
                 return SyncMessageResult.Malformed;
             case ReplayMessage.FetchRequest request when !sender.SupportsExtensions:
-                _legacyServer.OnFetchRequest(sender, request.Range);
+                _rustServer.OnFetchRequest(sender, request.Range);
                 return SyncMessageResult.Handled;
             case ReplayMessage.FetchRequest request:
                 Serve(sender, request.Range);
@@ -63,9 +63,9 @@ internal sealed class LogReplayProvider : SyncProvider
         }
     }
 
-    public override void OnBondDown(BondView bond) => _legacyServer.RemovePeer(bond.Peer);
+    public override void OnBondDown(BondView bond) => _rustServer.RemovePeer(bond.Peer);
 
-    public override void Advance(TimeSpan now) => _legacyServer.Advance(now);
+    public override void Advance(TimeSpan now) => _rustServer.Advance(now);
 
     private void Serve(BondView sender, LogRange requestedRange)
     {

@@ -98,7 +98,7 @@ internal sealed class ClientServer(GroupsContext context, NetworkJobs jobs) : IP
             {
                 if (request.RequiresLevelTwo() && await ActivateLevelTwoAsync(queue, cancellationToken).ConfigureAwait(false) is { } refusal)
                     return refusal;
-                var command = request.ToCommand(admission, request.RequiresLevelTwo() || queue.Read(static replica => replica.FeatureLevel > 1));
+                var command = request.ToCommand(admission, request.RequiresLevelTwo() || queue.IsLevelTwoActive);
                 var bytes = queue.Read(replica => command.Jobs.Select((job, i) => replica.GetRequiredBytes(job, request.Jobs[i].Job?.Details.Type)).Sum());
                 await queue.Group.Quota.AdmitAsync(bytes, command, admitted =>
                 {

@@ -7,7 +7,6 @@ using Mosaik.Jobs.Protocol.Clients;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
-using Mosaik.Networking.Transport;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
@@ -19,15 +18,12 @@ namespace Mosaik.Jobs.Driver.Clients;
 /// </summary>
 internal sealed class MemberDialer(GroupsContext context, QueueIdentity identity, WorkQueueOptions options, Layout? layout)
 {
-    private const ulong NoApplicationProtocol = 0x178; // the QUIC error code of that TLS alert
     private const int RttStepMs = 5; // members whose round-trip times are this similar share the clients
 
     private static readonly ClientReply UnknownToMember = new(ClientStatus.Offline, "it does not know this node");
-    private static readonly ClientReply Outdated = new(
-        ClientStatus.UpgradePending, "its version of Mosaik does not serve clients. Upgrade the members first, or use GroupRole.Learner until then");
 
     private readonly GroupKey _key = GroupKey.FromName(identity.Key.Secret, options.Secret);
-    private readonly Dictionary<PeerId, MemberRecord> _records = []; // only the members that are in the catalog
+    private readonly Dictionary<PeerId, TimeSpan> _failedAt = []; // only the members that are in the catalog
 
     public GroupId IdWithoutSafety { get; } = identity.ComputeIdWithoutSafety(options);
 
@@ -44,7 +40,7 @@ internal sealed class MemberDialer(GroupsContext context, QueueIdentity identity
     }
 
     /// <summary>Makes the next <see cref="ConnectAsync"/> try a member last.</summary>
-    public void Demote(PeerId member) => GetRecord(member).FailedAt = context.Now;
+    public void Demote(PeerId member) => _failedAt[member] = context.Now;
 
     /// <summary>
     /// Tries each member in turn, and returns a link with the member's first reply. Without a link, the reply describes the failure. Its
@@ -53,8 +49,8 @@ internal sealed class MemberDialer(GroupsContext context, QueueIdentity identity
     public async Task<(Link? Link, ClientReply Reply)> ConnectAsync(TimeSpan timeoutPerMember, CancellationToken cancellationToken)
     {
         var members = FindMembers();
-        foreach (var peer in _records.Keys.Where(peer => !members.Exists(member => member.Peer == peer)).ToList())
-            _records.Remove(peer);
+        foreach (var peer in _failedAt.Keys.Where(peer => !members.Exists(member => member.Peer == peer)).ToList())
+            _failedAt.Remove(peer);
 
         // A member with which the node has a connection is probably alive.
         var candidates = (
@@ -63,7 +59,7 @@ internal sealed class MemberDialer(GroupsContext context, QueueIdentity identity
             where entry is not null
             let rtt = context.Discovery.Driver.Node.TryGetRtt(entry.Id) ?? TimeSpan.MaxValue
             let tieBreaker = context.Random.NextUInt64()
-            orderby GetRecord(entry.Id).FailedAt, (long)(rtt.TotalMilliseconds / RttStepMs), tieBreaker
+            orderby _failedAt.GetValueOrDefault(entry.Id, TimeSpan.MinValue), (long)(rtt.TotalMilliseconds / RttStepMs), tieBreaker
             select (Group: member.Id, Entry: entry)).ToList();
         List<ClientReply> failures = [];
         foreach (var (group, entry) in candidates)
@@ -98,8 +94,6 @@ internal sealed class MemberDialer(GroupsContext context, QueueIdentity identity
         return HasValidTickets(entry.Entry) ? null : new(ClientStatus.Unauthorized, "this node's validators reject its tickets. Give the client the members' Tickets");
     }
 
-    private MemberRecord GetRecord(PeerId member) => _records.TryGetValue(member, out var record) ? record : _records[member] = new();
-
     private bool HasValidTickets(PeerEntry entry)
     {
         try
@@ -116,22 +110,15 @@ internal sealed class MemberDialer(GroupsContext context, QueueIdentity identity
 
     private async Task<(Link? Link, ClientReply Reply)> TryMemberAsync(GroupId group, SignedPeerEntry entry, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        if (GetRecord(entry.Id).OutdatedProcess == entry.Version.Start)
-            return (null, Outdated);
-
-        // A refusal counts only after an exchange of catalogs. The exchange gives both nodes each other's current tickets. It also proves that
-        // the member is running, because a node that is starting or stopping rejects every protocol.
+        // A refusal counts only after an exchange of catalogs. The exchange gives both nodes each other's current tickets.
         using var deadline = new Deadline(context.TimeProvider, timeout, "Connecting", entry.Id, stallTimeout: null, cancellationToken);
         try
         {
             var result = await HandshakeAsync(group, entry, deadline).ConfigureAwait(false);
-            if (result.Reply.Status is not (ClientStatus.Unauthorized or ClientStatus.UpgradePending) && result.Reply != UnknownToMember)
+            if (result.Reply.Status != ClientStatus.Unauthorized && result.Reply != UnknownToMember)
                 return result;
             await context.Discovery.SyncIgnoringClockSkewAsync(entry.Entry.Address, deadline.Token).ConfigureAwait(false);
-            result = await HandshakeAsync(group, entry, deadline).ConfigureAwait(false);
-            if (result.Reply == Outdated)
-                GetRecord(entry.Id).OutdatedProcess = entry.Version.Start;
-            return result;
+            return await HandshakeAsync(group, entry, deadline).ConfigureAwait(false);
         }
         catch (Exception error) when (error is MosaikException || (error is OperationCanceledException && deadline.IsExpired))
         {
@@ -161,11 +148,6 @@ internal sealed class MemberDialer(GroupsContext context, QueueIdentity identity
             link.Receiver.MaxPayload = ClientRequest.MaxBytes;
             return (isAccepted ? link : null, reply.Status is ClientStatus.Done or > ClientStatus.Offline ? reply : reply with { Status = ClientStatus.Offline });
         }
-        catch (LinkException error) when (
-            error.InnerException is TransportException { CloseInfo: { Kind: TransportCloseKind.Protocol, Code.Value: NoApplicationProtocol } })
-        {
-            return (null, Outdated);
-        }
         catch (LinkException error) when (error.RemoteCode == CloseCode.UnknownPeer || error.RemoteCode == CloseCode.GroupNotFound)
         {
             return (null, error.RemoteCode == CloseCode.UnknownPeer ? UnknownToMember : new(ClientStatus.Offline, "it has no open work queue with this name"));
@@ -175,13 +157,5 @@ internal sealed class MemberDialer(GroupsContext context, QueueIdentity identity
             if (link is not null && !isAccepted)
                 await link.DisposeAsync().ConfigureAwait(false);
         }
-    }
-
-    private sealed class MemberRecord
-    {
-        public TimeSpan FailedAt { get; set; } = TimeSpan.MinValue;
-
-        /// <summary>The start time of the member's process, if that process does not serve clients.</summary>
-        public long? OutdatedProcess { get; set; }
     }
 }

@@ -32,9 +32,7 @@ internal interface IOutboxStore
     ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken);
 
     /// <summary>Returns the addresses under which the outbox may have rows for a queue.</summary>
-    /// <param name="queue">The queue.</param>
-    /// <param name="isJobUnknown">Whether the queue does not know the job, which justifies a round trip for an outbox that seems unused.</param>
-    IEnumerable<string> GetAddresses(JobDriver queue, bool isJobUnknown);
+    IEnumerable<string> GetAddresses(JobDriver queue);
 
     /// <summary>Waits until reads show all transactions that were committed before this call.</summary>
     ValueTask CatchUpAsync(TimeSpan timeout, CancellationToken cancellationToken);

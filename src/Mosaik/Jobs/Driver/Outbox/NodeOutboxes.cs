@@ -48,6 +48,6 @@ internal sealed class NodeOutboxes
             return [.. _stores.Keys];
     }
 
-    public List<OutboxLane> GetLanes(JobDriver queue, bool isJobUnknown) =>
-        [.. GetStores().SelectMany(store => store.GetAddresses(queue, isJobUnknown), (store, address) => GetLane(store, address, queue.Context))];
+    public List<OutboxLane> GetLanes(JobDriver queue) =>
+        [.. GetStores().SelectMany(store => store.GetAddresses(queue), (store, address) => GetLane(store, address, queue.Context))];
 }

@@ -6,8 +6,8 @@ using Mosaik.Groups.Protocol;
 namespace Mosaik.Jobs.Protocol.Schedules;
 
 /// <summary>
-/// Stores cron schedules in the original format of a work queue (level 1), so that the library can still be downgraded
-/// (docs/protocol/schedules.md#feature-level-1). Level 2 has dedicated schedule records, which older versions cannot read.
+/// Stores cron schedules in the original format of a work queue (level 1), until the queue has activated level 2
+/// (docs/protocol/schedules.md#feature-level-1). Level 2 has dedicated schedule records.
 /// </summary>
 /// <remarks>
 /// <para>Level 1 has one record type, <see cref="ScheduleOccurrence"/>, with a Name, a Definition string and a Time. A record can be added at

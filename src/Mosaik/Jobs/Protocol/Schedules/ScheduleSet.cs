@@ -5,8 +5,8 @@ namespace Mosaik.Jobs.Protocol.Schedules;
 /// <summary>An immutable copy of a queue's schedules, which is cheap to take and can be read without the driver's lock.</summary>
 /// <remarks>
 /// <para>A schedule enqueues a recurring job. Application code <i>declares</i> the schedule, and each job that it enqueues is a <i>run</i>.</para>
-/// <para>This class combines two storage formats, called levels. Level 2 stores whole schedules. Level 1, which older library versions can
-/// read, has only a bounded list of records. Each schedule has one record for its last run, and one for each declaration. Despite its
+/// <para>This class combines two storage formats, called levels. Level 2 stores whole schedules. Level 1, the original format,
+/// has only a bounded list of records. Each schedule has one record for its last run, and one for each declaration. Despite its
 /// name, <see cref="ScheduleOccurrence"/> is the type of both kinds of record.</para>
 /// </remarks>
 /// <param name="levelTwoSchedules">The schedules written at level 2.</param>
@@ -19,15 +19,6 @@ internal sealed class ScheduleSet(ImmutableSortedDictionary<string, StoredSchedu
         LevelOneSchedules.ReadSchedules(levelOneRecords)
             .Where(schedule => !levelTwoSchedules.ContainsKey(schedule.Name))
             .Select(static schedule => KeyValuePair.Create(schedule.Name, schedule)));
-
-    /// <summary>Returns whether a change needs a new record for which level 1 has no space. A run reuses the record of the previous run.</summary>
-    /// <remarks>At its limit, level 1 evicts its oldest record, which would lose an occurrence. Changes in flight need space too.</remarks>
-    public bool ExceedsLevelOneCapacity(ScheduleChange change)
-    {
-        // The change enqueues a run, and the schedule has run before. A time of 0 means none.
-        var reusesRecordOfPreviousRun = change is { RunAt: > 0, ExpectedVersion.LastOccurrenceAt: > 0 };
-        return level < 2 && levelOneRecords.Length + ScheduleCore.MaxInFlight >= JobLimits.MaxSchedules && !reusesRecordOfPreviousRun;
-    }
 
     /// <summary>
     /// Converts a change to a request of level 1. A run becomes a job that carries the run's record. Any other change becomes an operation
@@ -43,5 +34,14 @@ internal sealed class ScheduleSet(ImmutableSortedDictionary<string, StoredSchedu
         if (change is not { Job: { } job, Value.Rule: var rule })
             return (Job: null, Operation: LevelOneSchedules.CreateDeclaration(change));
         return (Job: new NewJob(job.Body, DelayMs: 0, LevelOneSchedules.CreateOccurrence(change, rule, wallTime, queueTime)), Operation: null);
+    }
+
+    /// <summary>Returns whether a change needs a new record for which level 1 has no space. A run reuses the record of the previous run.</summary>
+    /// <remarks>At its limit, level 1 evicts its oldest record, which would lose an occurrence. Changes in flight need space too.</remarks>
+    private bool ExceedsLevelOneCapacity(ScheduleChange change)
+    {
+        // The change enqueues a run, and the schedule has run before. A time of 0 means none.
+        var reusesRecordOfPreviousRun = change is { RunAt: > 0, ExpectedVersion.LastOccurrenceAt: > 0 };
+        return levelOneRecords.Length + ScheduleCore.MaxInFlight >= JobLimits.MaxSchedules && !reusesRecordOfPreviousRun;
     }
 }

@@ -111,6 +111,18 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         }
     }
 
+    /// <summary>Returns for each item why a member's application cannot read it, or null. Returns no list if the member rejects the request.</summary>
+    public async Task<IReadOnlyList<string?>?> DecodeAsync(MemberReport member, ulong tableId, byte[][][] items, CancellationToken cancellationToken)
+    {
+        IReadOnlyList<string?>? problems = null;
+        var batch = new ClusterReply.Batch(Array.ConvertAll(items, static parts => new ExportedItem(parts, ExpiresAt: 0)));
+        await SendAsync(member.Node, ClusterOperation.Decode, member, [], TryHandleReply, cancellationToken, tableId: tableId, batch: batch).ConfigureAwait(false);
+        return problems;
+
+        bool TryHandleReply(ClusterReply reply) =>
+            problems is null && (reply is ClusterReply.Progress || (problems = (reply as ClusterReply.Decoded)?.Problems)?.Count == items.Length);
+    }
+
     /// <summary>Asks a leader to verify the restore point for a time. <c>Plan</c> is null if the group cannot be restored.</summary>
     public Task<(ClusterReply.RestorePlan? Plan, string? Refusal)> PlanRestoreAsync(
         MemberReport leader, DateTimeOffset time, bool checksOutbox, CancellationToken cancellationToken) =>
@@ -177,11 +189,11 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     }
 
     // Sends one request, with a proof that this node knows the group key, and passes each reply before the final End to tryHandleReply.
-    // That callback returns false for an unexpected reply, which aborts the connection.
+    // That callback returns false for an unexpected reply, which aborts the connection. The batch is sent after the first reply.
     private async Task<string?> SendAsync(
         EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> tryHandleReply,
         CancellationToken cancellationToken, DateTimeOffset time = default, PeerId source = default, ulong restoreId = 0, string table = "", bool checksOutbox = false,
-        PeerId? successor = null)
+        PeerId? successor = null, ulong tableId = 0, ClusterReply.Batch? batch = null)
     {
         var link = await Deadline.RunAsync(
             node.Links.TimeProvider, ConnectTimeout, "Connecting", peer.Id,
@@ -198,6 +210,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
             RestoreId = restoreId,
             ChecksOutbox = checksOutbox,
             Table = table,
+            TableId = tableId,
         };
         await link.SendRawAsync(request.Encode(), cancellationToken).ConfigureAwait(false);
         while (true)
@@ -212,6 +225,9 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
 
             if (reply is null || !tryHandleReply(reply))
                 throw link.Receiver.AbortUndecodable(new DecodeError("invalid cluster reply", 0));
+            if (batch is not null)
+                await link.SendRawAsync(batch.Encode(), deadline).ConfigureAwait(false);
+            batch = null;
         }
     }
 }

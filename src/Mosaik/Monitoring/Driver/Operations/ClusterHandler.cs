@@ -88,7 +88,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
             && !BondProof.Verify(request.Proof, key, BondSecrets.Export(link, request.Group), link.RemoteId))
             return "the collection secret or group key is missing or wrong";
         var historyId = group.Status.Current.Core.History?.Id ?? GroupHistory.NoId;
-        return historyId == request.ExpectedHistoryId ? null : "its history has changed in the meantime";
+        return historyId == request.ExpectedHistoryId || request.Operation == ClusterOperation.Decode ? null : "its history has changed in the meantime";
     }
 
     private static async Task<string?> MoveLeaderAsync(GroupDriver group, PeerId? successor)
@@ -139,7 +139,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
     private async Task<(IEnumerable<ClusterReply> Replies, string? RejectionReason)> HandleAsync(Link link, ClusterRequest request)
     {
         groups.Context.Backup?.Restores.OnOperatorRequest();
-        var needsQuorum = request.Operation is not (ClusterOperation.ListAllGroups or ClusterOperation.Verify or ClusterOperation.Repair);
+        var needsQuorum = request.Operation is not (ClusterOperation.ListAllGroups or ClusterOperation.Verify or ClusterOperation.Repair or ClusterOperation.Decode);
         if (request.Operation is ClusterOperation.ListGroups or ClusterOperation.ListAllGroups)
         {
             var listedGroups = groups.Drivers.Where(driver => driver.Context.RequiresQuorum || !needsQuorum).OrderBy(static driver => driver.GroupId);
@@ -158,6 +158,10 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
 
         if (FindRejectionReason(link, request, group) is { } rejectionReason)
             return ([], rejectionReason);
+
+        // An import sends a request for each batch, which would flood the log.
+        if (request.Operation == ClusterOperation.Decode)
+            return await DecodeRequestHandler.HandleAsync(link, request, group).ConfigureAwait(false);
         LogRequested(groups.Context.Logger, group.GroupId, link.RemoteId, request.Operation);
         switch (request.Operation)
         {

@@ -48,7 +48,7 @@ internal sealed class ClusterRestore(ClusterClient client, Func<CancellationToke
 
         plan = plan.WithSteps(steps);
         List<string>? unopened = null;
-        var leaders = plan.Loads.Select(static step => step.Member).Where(static leader => leader.HasFlag(MemberReportFlags.SupportsHolds));
+        var leaders = plan.Loads.Select(static step => step.Member);
         foreach (var leader in isAll && time is not null ? leaders.DistinctBy(static leader => leader.Node) : [])
         {
             var descriptions = await client.ListUnopenedAsync(leader, cancellationToken).ConfigureAwait(false);

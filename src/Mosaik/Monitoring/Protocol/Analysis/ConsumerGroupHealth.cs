@@ -35,7 +35,7 @@ internal static class ConsumerGroupHealth
                 "jobs-hung", FindingLevel.Degraded, $"{subject} has a job that does not finish.",
                 $"The job has been running for {Phrases.FormatRounded(group.OldestRunningAge.TotalMinutes)} min.",
                 group.Waiting > 0 ? DescribeBacklog(group) : "The job occupies a worker, and blocks later jobs with the same key.",
-                $"Find the job with 'mosaik jobs running {queue}', and restart its node. Set WorkerOptions.Timeout to limit how long a handler runs.");
+                $"Find the job with 'mosaik jobs running {CommandAdvice.FormatArguments(queue)}', and restart its node. Set WorkerOptions.Timeout to limit how long a handler runs.");
         }
 
         if (group.MaxBytes > 0 && group.Bytes >= NearlyFullRatio * group.MaxBytes)
@@ -54,7 +54,7 @@ internal static class ConsumerGroupHealth
             yield return new Finding(
                 "jobs-paused", group.Waiting > 0 ? FindingLevel.Degraded : FindingLevel.Notice, $"{subject} is paused.",
                 "An operator or the application has paused it.",
-                group.Waiting > 0 ? DescribeBacklog(group) : "New jobs will wait.", $"Run 'mosaik jobs resume {queue}'.");
+                group.Waiting > 0 ? DescribeBacklog(group) : "New jobs will wait.", $"Run 'mosaik jobs resume {CommandAdvice.FormatArguments(queue)}'.");
         }
         else if (group.FailuresSinceCompletion >= MinConsecutiveFailures && (hasJobs || group.FailedPerSecond > 0))
         {

@@ -109,33 +109,19 @@ internal sealed partial class HealthAnalyzer
     /// <summary>Finds pairs of processes that use the same node identity. The network excludes the process that started later.</summary>
     private void FindSharedIdentities()
     {
-        HashSet<PeerId> reportedNodes = [];
-        foreach (var fault in _overview.Faults.Where(static fault => fault.Data.IsIdentityFault))
-        {
-            if (reportedNodes.Add(fault.Node))
-                ReportSharedIdentity(fault.Node, fault.Data.Target, fault.Since, nodeStartedLater: fault.Data.Kind == ContactFaultKind.IdentityTaken);
-        }
-
-        // Older Mosaik versions report neither faults nor a Configuration, so use the latest identity event of each such node instead.
-        var identityEvents = _overview.Events.Where(static item => item.Data.Kind is NodeEventKind.IdentityShared or NodeEventKind.IdentityFree);
-        foreach (var latestEvent in identityEvents.DistinctBy(static item => item.Data.Peer))
-        {
-            var node = latestEvent.Data.Peer.GetValueOrDefault();
-            var isStillShared = latestEvent.Data.Kind == NodeEventKind.IdentityShared && HasRunSince(node, latestEvent);
-            if (isStillShared && _nodes[node].Configuration is null && reportedNodes.Add(node))
-                ReportSharedIdentity(node, address: latestEvent.Data.Text, latestEvent.At, nodeStartedLater: null);
-        }
+        foreach (var fault in _overview.Faults.Where(static fault => fault.Data.IsIdentityFault).DistinctBy(static fault => fault.Node))
+            ReportSharedIdentity(fault.Node, fault.Data.Target, fault.Since, nodeStartedLater: fault.Data.Kind == ContactFaultKind.IdentityTaken);
     }
 
-    // Reports that the process at an address has the node's identity. nodeStartedLater is null if the order of their starts is unknown.
-    private void ReportSharedIdentity(PeerId node, string address, DateTimeOffset since, bool? nodeStartedLater)
+    // Reports that the process at an address has the node's identity.
+    private void ReportSharedIdentity(PeerId node, string address, DateTimeOffset since, bool nodeStartedLater)
     {
         var name = _overview.GetNodeName(node);
-        var laterProcess = nodeStartedLater switch { true => name, false => $"the process at {address}", null => "the process that started later" };
+        var laterProcess = nodeStartedLater ? name : $"the process at {address}";
         _explainedNodes.UnionWith(_overview.Nodes.Where(other => other.Address == address).Select(static other => other.Id));
 
         // The excluded process explains one missing voter in any group. If it is this node, it also explains why its groups have no leader.
-        var leaderlessGroups = nodeStartedLater == true ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [];
+        var leaderlessGroups = nodeStartedLater ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [];
         AddRootCause(
             new Problem(
                 Level.Degraded,

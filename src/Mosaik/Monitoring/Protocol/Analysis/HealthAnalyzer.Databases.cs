@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
@@ -13,7 +14,8 @@ internal sealed partial class HealthAnalyzer
             _problems.Add(new Problem(
                 Level.Healthy, $"The database '{group.Name}' has unused tables or indexes.", $"No member declares {Phrases.FormatList(titles)}.",
                 "They use memory, and a unique index still rejects duplicates.",
-                $"List them with 'mosaik database show {group.Name}'. If no rollback needs them, remove them with 'mosaik database drop {group.Name}/TABLE'."));
+                $"List them with 'mosaik database show {CommandAdvice.FormatArguments(group.Name)}'. "
+                + $"If no rollback needs them, remove them with 'mosaik database drop {CommandAdvice.FormatArguments(group.Name + "/TABLE")}'."));
         }
 
         foreach (var group in _overview.Groups.Where(static group => group.Schema.Any(IsUnopened)))
@@ -22,7 +24,7 @@ internal sealed partial class HealthAnalyzer
             _problems.Add(new Problem(
                 Level.Healthy, $"The database '{group.Name}' has rows that the running release does not use.", $"No member declares {Phrases.FormatList(titles)}.",
                 "The declared tables lack those rows, for example after the rollback of a migration.",
-                $"Deploy a release that uses the rows, or copy the rows that you need from 'mosaik table dump {group.Name}/TABLE'."));
+                $"Deploy a release that uses the rows, or copy the rows that you need from 'mosaik table dump {CommandAdvice.FormatArguments(group.Name + "/TABLE")}'."));
         }
 
         static bool IsUnopened(SchemaView item) => item is { IsUndeclared: true, IsUnused: false };

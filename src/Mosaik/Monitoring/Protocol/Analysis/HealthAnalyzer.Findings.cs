@@ -68,7 +68,7 @@ internal sealed partial class HealthAnalyzer
         var reports = _overview.Nodes.SelectMany(
             node => node.Findings.Where(finding => isIncluded(finding) && !IsRestore(finding) && !(hasPartition && finding.Code == "partition")),
             static (node, finding) => (Node: node.Id, Finding: finding));
-        foreach (var equalReports in reports.ToLookup(static report => (report.Finding.Code, Phrases.RemoveQuotes(report.Finding.Summary))))
+        foreach (var equalReports in reports.ToLookup(static report => (report.Finding.Code, report.Finding.Summary)))
         {
             var finding = equalReports.MaxBy(static report => report.Finding.Level).Finding;
             var nodes = equalReports.Select(static report => report.Node).Distinct().ToList();

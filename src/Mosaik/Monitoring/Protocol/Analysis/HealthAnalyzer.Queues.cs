@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Jobs;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
@@ -31,7 +32,8 @@ internal sealed partial class HealthAnalyzer
                     group.OldestAge >= NoWorkerThreshold ? Level.Degraded : Level.Healthy, $"{subject} has no worker.",
                     group.Waiting > 0 ? backlog : "No running node processes its jobs.",
                     "Its jobs are kept until the queue is full.",
-                    $"Start its service, or run 'mosaik jobs remove-group {name} {(group.Name.Length == 0 ? "GROUP" : group.Name)}' if the service is retired.")
+                    $"Start its service, or run 'mosaik jobs remove-group {CommandAdvice.FormatArguments(name, group.Name.Length == 0 ? "GROUP" : group.Name)}' "
+                        + "if the service is retired.")
                 { Code = "no-worker" };
             }
             else if (group.OldestAge >= BacklogThreshold && group.EnqueuedPerSecond > group.CompletedPerSecond && !IsBacklogExplained(subject))
@@ -41,7 +43,7 @@ internal sealed partial class HealthAnalyzer
                     $"{Phrases.FormatRounded(60 * group.EnqueuedPerSecond)} jobs arrive per minute, "
                         + $"and {Phrases.FormatRounded(60 * group.CompletedPerSecond)} are completed.",
                     backlog,
-                    $"Raise the concurrency or add replicas. Look for stuck jobs with 'mosaik jobs running {name}', and for failing jobs in the log.")
+                    $"Raise the concurrency or add replicas. Look for stuck jobs with 'mosaik jobs running {CommandAdvice.FormatArguments(name)}', and for failing jobs in the log.")
                 { Code = "jobs-backlog" };
             }
 
@@ -49,7 +51,8 @@ internal sealed partial class HealthAnalyzer
             {
                 yield return new Problem(
                     Level.Healthy, $"{subject} has dead letters.", $"{Phrases.FormatCount(group.DeadLetters, "job")} failed permanently.",
-                    "Dead letters do not run again, and count against MaxBytes.", $"Inspect them with 'mosaik jobs dead {name}', then requeue or remove them.")
+                    "Dead letters do not run again, and count against MaxBytes.",
+                    $"Inspect them with 'mosaik jobs dead {CommandAdvice.FormatArguments(name)}', then requeue or remove them.")
                 { Code = "dead-letters" };
             }
         }
@@ -58,7 +61,7 @@ internal sealed partial class HealthAnalyzer
     /// <summary>Whether an earlier problem already gives a cause for the backlog of the consumer group with this display name.</summary>
     private bool IsBacklogExplained(string subject) => _problems.Exists(problem =>
         problem.Code is "jobs-failing" or "jobs-hung" or "jobs-paused" or "jobs-stalled"
-        && Phrases.RemoveQuotes(problem.Summary).StartsWith(Phrases.RemoveQuotes($"{subject} "), StringComparison.Ordinal));
+        && problem.Summary.StartsWith($"{subject} ", StringComparison.Ordinal));
 
     private void FindQueueProblems()
     {

@@ -19,13 +19,6 @@ internal sealed partial class HealthAnalyzer
             return;
         var (fullestNode, (usage, fix)) = fullNodes.MaxBy(static node => node.Quota.Usage.Percent);
         var groups = _overview.Groups.Where(group => IsMember(group, fullestNode)).ToList();
-
-        // A node without quotas runs an older release only if it reports a working set. A node that does not measure its process may omit both.
-        var olderReleaseNodes = _overview.Nodes
-            .Where(static node => node is { Quotas: null, WorkingSetBytes: not null })
-            .Select(static node => node.Id)
-            .Where(id => IsUp(id) && groups.Exists(group => IsMember(group, id))).ToList();
-        var olderReleasesText = olderReleaseNodes.Count > 0 ? $"Writes from older releases ignore quotas: {FormatNames(olderReleaseNodes)}." : "";
         var quorumText = resource == "disk" ? "If a quorum of voters has more room, only the full nodes refuse writes, and they become unready." : "";
         var largestGroup = groups.MaxBy(static group => group.StateBytes);
         var largestGroupText = largestGroup is { StateBytes: > 0 and var bytes }
@@ -35,7 +28,7 @@ internal sealed partial class HealthAnalyzer
             Level.Degraded,
             $"The {resource} quota of {FormatNames(fullNodes.Select(static node => node.Id))} is full or nearly full.",
             Phrases.JoinSentences($"{_overview.GetNodeName(fullestNode)} uses {usage.Percent}% ({usage}).", largestGroupText),
-            Phrases.JoinSentences("At the quota, writes that add data are refused. Reads and removals continue.", quorumText, olderReleasesText),
+            Phrases.JoinSentences("At the quota, writes that add data are refused. Reads and removals continue.", quorumText),
             fix)
         { Code = $"{resource}-quota", Nodes = [.. fullNodes.Select(static node => node.Id)] });
     }

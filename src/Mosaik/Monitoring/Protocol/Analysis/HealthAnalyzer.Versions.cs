@@ -2,7 +2,7 @@ using Mosaik.Diagnostics;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// The health rule for nodes that cannot join the network, because they and its nodes cannot read each other's peer entries.
+// The health rule for nodes that cannot join the network, because their versions cannot work with those of its nodes.
 internal sealed partial class HealthAnalyzer
 {
     private void FindIncompatibleVersions()
@@ -11,9 +11,14 @@ internal sealed partial class HealthAnalyzer
         {
             var first = faults.First().Data;
             var targets = Phrases.FormatList(faults.Select(static fault => fault.Data.Target).Distinct(StringComparer.Ordinal));
-            var (summary, cause, fix) = faults.Key == ContactFaultKind.OtherLayout
-                ? ($"{targets} cannot join the network.", $"{first.Target} needs another layout of peer entries: {first.Detail}.", ContactFault.LayoutFix)
-                : ($"A node of version {first.Detail} cannot join the network.", $"{targets} sent or forwarded an unreadable peer entry.", ContactFault.VersionFix);
+            var (summary, cause, fix) = faults.Key switch
+            {
+                ContactFaultKind.OtherLayout =>
+                    ($"{targets} cannot join the network.", $"{first.Target} needs another layout of peer entries: {first.Detail}.", ContactFault.LayoutFix),
+                ContactFaultKind.UnsupportedRelease =>
+                    ($"{targets} cannot join the network.", $"{first.Target} {ContactFault.ReleaseCause}.", ContactFault.ReleaseFix),
+                _ => ($"A node of version {first.Detail} cannot join the network.", $"{targets} sent or forwarded an unreadable peer entry.", ContactFault.VersionFix),
+            };
             _problems.Add(new Problem(Level.Degraded, summary, cause, "An excluded node shares no streams, groups or functions with the other nodes.", fix)
             {
                 Since = faults.Min(static fault => fault.Since),

@@ -24,9 +24,6 @@ internal static class Phrases
     /// <summary>Lists the names of groups or streams. Such names are often ordinary words, so messages put them in single quotes.</summary>
     public static string FormatQuotedList(IEnumerable<string> names) => FormatList(names.Select(static name => $"'{name}'"));
 
-    /// <summary>Removes the quotes around names, which the findings of older releases lack, so that equal findings compare as equal.</summary>
-    public static string RemoveQuotes(string text) => text.Replace("'", "", StringComparison.Ordinal);
-
     /// <summary>Joins up to four lists of names with semicolons.</summary>
     public static string JoinLists(IReadOnlyList<string> lists) => string.Join("; ", lists.Take(4)) + (lists.Count > 4 ? "; and more" : "");
 

@@ -18,8 +18,8 @@ internal abstract record ClusterReply
 {
     public const int MaxItemsPerBatch = 4096;
 
-    private const byte EndTag = 0, MemberTag = 1, ExportHeaderTag = 2, BatchTag = 3, RestorePlanTag = 4, ProgressTag = 5, ComparisonTag = 6;
-    private const int MaxTextLength = 4096, MaxNameLength = 256, MaxVoters = 64, MaxPartsPerItem = 3;
+    private const byte EndTag = 0, MemberTag = 1, ExportHeaderTag = 2, BatchTag = 3, RestorePlanTag = 4, ProgressTag = 5, ComparisonTag = 6, DecodedTag = 7;
+    private const int MaxTextLength = 4096, MaxNameLength = 256, MaxVoters = 64, MaxPartsPerItem = 3, MaxProblemLength = 512;
     private const int MaxLayoutLength = 2 * Catalog.MaxLayoutBytes; // leaves room for Base64; the layout of a group is smaller
     private const long MaxUnixMilliseconds = 253_402_300_799_999; // the end of the year 9999
 
@@ -38,6 +38,7 @@ internal abstract record ClusterReply
             RestorePlanTag => ReadRestorePlan(ref reader),
             ProgressTag => new Progress(),
             ComparisonTag => new Comparison(StateVerdict.Read(ref reader)),
+            DecodedTag => new Decoded(reader.ReadList(MaxItemsPerBatch, static (ref r) => r.ReadText(MaxProblemLength) is { Length: > 0 } text ? text : null)),
             _ => null,
         };
         return reader.IsValid() ? reply : null;
@@ -54,17 +55,13 @@ internal abstract record ClusterReply
 
     private static string? ReadOptionalText(ref PostcardReader reader) => reader.ReadText(MaxTextLength) is { Length: > 0 } text ? text : null;
 
-    private static RestorePlan ReadRestorePlan(ref PostcardReader reader)
+    private static RestorePlan ReadRestorePlan(ref PostcardReader reader) => new(reader.ReadNumber(MaxUnixMilliseconds), ReadOptionalText(ref reader))
     {
-        var plan = new RestorePlan(reader.ReadNumber(MaxUnixMilliseconds), ReadOptionalText(ref reader));
-        return reader.IsAtEnd ? plan : plan with
-        {
-            Note = ReadOptionalText(ref reader),
-            LastIndex = new LogIndex((ulong)reader.ReadNumber()),
-            Size = new RestoreSize(reader.ReadNumber(), reader.ReadNumber(), reader.ReadNumber(), reader.ReadNumber()),
-            DiscardsOutboxJobs = !reader.IsAtEnd && reader.ReadBool(),
-        };
-    }
+        Note = ReadOptionalText(ref reader),
+        LastIndex = new LogIndex((ulong)reader.ReadNumber()),
+        Size = new RestoreSize(reader.ReadNumber(), reader.ReadNumber(), reader.ReadNumber(), reader.ReadNumber()),
+        DiscardsOutboxJobs = !reader.IsAtEnd && reader.ReadBool(),
+    };
 
     // Require(false) marks the reader as invalid instead of throwing. Decode then discards the whole reply.
     private static GroupMember ReadMember(ref PostcardReader reader) =>
@@ -149,7 +146,7 @@ internal abstract record ClusterReply
     /// </summary>
     internal sealed record RestorePlan(long Time, string? ExclusionReason) : ClusterReply
     {
-        /// <summary>What the operator must know about the point, or null. Earlier releases omit this field and the following fields.</summary>
+        /// <summary>What the operator must know about the point, or null.</summary>
         public string? Note { get; init; }
 
         /// <summary>For a recovery, the last entry in the backup, or zero if the group has no backup.</summary>
@@ -190,7 +187,18 @@ internal abstract record ClusterReply
         }
     }
 
-    /// <summary>The next items of an export. An item's parts are its encoded fields, such as a key and a value.</summary>
+    /// <summary>The result of <see cref="ClusterOperation.Decode"/>: for each item, why the application cannot read it, or null.</summary>
+    internal sealed record Decoded(IReadOnlyList<string?> Problems) : ClusterReply
+    {
+        protected override void Write(ref PostcardWriter writer)
+        {
+            writer.WriteByte(DecodedTag);
+            foreach (var problem in BeginList(ref writer, Problems, MaxItemsPerBatch))
+                WriteText(ref writer, problem ?? "", MaxProblemLength);
+        }
+    }
+
+    /// <summary>The next items of an export, or the items that a client sends to be decoded. An item's parts are its encoded fields, such as a key and a value.</summary>
     internal sealed record Batch(IReadOnlyList<ExportedItem> Items) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)

@@ -44,6 +44,9 @@ internal sealed record ClusterRequest(
     /// <summary>The table to export from a database, or an empty string. Only <see cref="ClusterOperation.Export"/> has this field.</summary>
     public string Table { get; init; } = "";
 
+    /// <summary>The id of a table in a database, or 0 for another collection. Only <see cref="ClusterOperation.Decode"/> has this field.</summary>
+    public ulong TableId { get; init; }
+
     private bool HasRestoreTime => Operation is ClusterOperation.PlanRestore or ClusterOperation.Restore or ClusterOperation.Hold
         or ClusterOperation.Release or ClusterOperation.Revert;
 
@@ -64,6 +67,8 @@ internal sealed record ClusterRequest(
             request = request with { Successor = reader.ReadPeerUnchecked() };
         if (request.Operation == ClusterOperation.Export && !reader.IsAtEnd)
             request = request with { Table = reader.ReadString(MaxBytes) };
+        if (request.Operation == ClusterOperation.Decode)
+            request = request with { TableId = reader.ReadUInt64() };
         return reader.IsValid() ? request : null;
     }
 
@@ -90,6 +95,8 @@ internal sealed record ClusterRequest(
             writer.WriteRaw(successor.AsSpan());
         if (Table.Length > 0)
             writer.WriteString(Table);
+        if (Operation == ClusterOperation.Decode)
+            writer.WriteUInt64(TableId);
         return writer.ToArrayAndDispose();
     }
 }
@@ -149,4 +156,7 @@ internal enum ClusterOperation : byte
 
     /// <summary>Asks a leader to transfer leadership.</summary>
     MoveLeader,
+
+    /// <summary>Asks a member to decode the items of an import with the application's types.</summary>
+    Decode,
 }

@@ -32,9 +32,8 @@ internal sealed record ClusterRestorePlan(DateTimeOffset? Time, bool IsAll, Hist
     public List<RestoreStep> Loads =>
         [.. Steps.Where(static step => step.Kind == RestoreStepKind.Load).OrderBy(static step => step.Size.TotalBytes - step.Size.CurrentBytes)];
 
-    /// <summary>Whether the groups are held. A single group needs no barrier, and a member of an earlier release would ignore it.</summary>
-    public bool HasBarrier => Interrupted is not null || (Selected is { Count: > 1 } selected
-        && selected.TrueForAll(static step => Array.TrueForAll(step.Members, static member => member.HasFlag(MemberReportFlags.SupportsHolds))));
+    /// <summary>Whether the groups are held. A single group needs no barrier.</summary>
+    public bool HasBarrier => Interrupted is not null || Selected.Count > 1;
 
     /// <summary>The id of the holds, or 0 without a barrier. Each attempt changes the histories, so the next restore gets another id.</summary>
     public ulong RestoreId => !HasBarrier ? 0 : Interrupted?.RestoreId ?? (1 | BinaryPrimitives.ReadUInt64LittleEndian(
@@ -97,7 +96,7 @@ internal sealed record ClusterRestorePlan(DateTimeOffset? Time, bool IsAll, Hist
 
         return FindLeader(members) switch
         {
-            null => step.Refuse("it has no leader, or its leader runs a version without continuous backup"),
+            null => step.Refuse("it has no leader"),
             var leader when leader.HasFlag(MemberReportFlags.NeedsTicket) => step.Refuse("it admits only nodes with a ticket, so use Mosaik:RestoreFrom"),
             { DisconnectedVoters: [var voter, ..] } => step.Refuse($"its voter {voter.PeerId:N} is not connected"),
             _ => step,

@@ -19,7 +19,7 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
             return null;
 
         // Create one side per history. Sorting by the number of older histories puts the oldest first.
-        // Members of older releases record no history and all report the same id. They form up to two sides: fenced and not fenced.
+        // Members whose history has no id yet all report the same id. They form up to two sides: fenced and not fenced.
         var sides = membersWithData
             .GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.HasFlag(MemberReportFlags.IsFenced)))
             .OrderBy(side => (side.Key.IsFenced, CountOlderHistories(side.First().History), side.Key.HistoryId))
@@ -27,7 +27,7 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
         foreach (var member in membersWithData)
         {
             // The other history of a reported conflict may have no responding member. Add it as an empty side, unless it was already
-            // discarded (superseded). The member's own side is skipped, because two sides from older releases have the same id.
+            // discarded (superseded). The member's own side is skipped, because two sides without ids look alike.
             if (member.ConflictingHistoryId is { } conflictingId
                 && !sides.Exists(side => side.Id == conflictingId && !side.Members.Contains(member))
                 && !membersWithData.Exists(other => other.Supersedes(conflictingId)))

@@ -89,10 +89,10 @@ internal enum MemberReportFlags
     /// <summary>The group admits only nodes that present a ticket (a credential such as a JWT).</summary>
     NeedsTicket = 64,
 
-    /// <summary>The member leads the group. Releases without continuous backup never set this flag.</summary>
+    /// <summary>The member leads the group.</summary>
     IsLeader = 128,
 
-    /// <summary>The member's release has the barrier for restores, and can compare a survivor with the backup.</summary>
+    /// <summary>Always set, because the CLI of 0.3 restores without the barrier otherwise.</summary>
     SupportsHolds = 256,
 
     /// <summary>The member is loading a restore point, with which it may still replace the group's history.</summary>

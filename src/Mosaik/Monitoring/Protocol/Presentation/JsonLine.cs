@@ -2,19 +2,16 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using Mosaik.Codecs.Json;
-using Mosaik.Diagnostics;
 
 namespace Mosaik.Monitoring.Protocol.Presentation;
 
-/// <summary>Formats a JSON object as one line, for scripts. Null values are omitted, and renamed properties also appear under their former names.</summary>
+/// <summary>Formats a JSON object as one line, for scripts. Null values are omitted.</summary>
 internal static class JsonLine
 {
-    public static string Format(params ReadOnlySpan<(string Name, object? Value)> properties) => Format(JavaScriptEncoder.UnsafeRelaxedJsonEscaping, properties);
-
-    public static string Format(JavaScriptEncoder encoder, params ReadOnlySpan<(string Name, object? Value)> properties)
+    public static string Format(params ReadOnlySpan<(string Name, object? Value)> properties)
     {
         using var buffer = new MemoryStream();
-        using (var writer = new Utf8JsonWriter(buffer, new() { Encoder = encoder }))
+        using (var writer = new Utf8JsonWriter(buffer, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
             WriteObject(writer, properties);
         return JsonText.EscapeForTerminal(Encoding.UTF8.GetString(buffer.GetBuffer(), 0, (int)buffer.Length));
     }
@@ -26,11 +23,8 @@ internal static class JsonLine
         {
             if (value is null)
                 continue;
-            foreach (var field in FormerNames.GetPropertyNames(name))
-            {
-                writer.WritePropertyName(field);
-                WriteValue(writer, value);
-            }
+            writer.WritePropertyName(name);
+            WriteValue(writer, value);
         }
         writer.WriteEndObject();
     }
@@ -47,9 +41,6 @@ internal static class JsonLine
                 break;
             case bool flag:
                 writer.WriteBooleanValue(flag);
-                break;
-            case ValueTuple<string, object?>[] properties:
-                WriteObject(writer, properties);
                 break;
             case IEnumerable<object> items:
                 writer.WriteStartArray();

@@ -98,11 +98,7 @@ internal sealed class GroupViewBuilder
     {
         var isEmpty = member.Status is { Leader: null, LogEnd.Value: 0, Persistence: null or { Voters.Count: 0 } };
         var lacksVoters = member.Details is { } details && details.PresentVoterCount < details.Quorum;
-
-        // Older versions do not report AllowBootstrap. If they may bootstrap, their explanation starts with a digit, as in "1 of the 3 ...".
-        var explanation = member.Status.MissingVoters;
-        var mayBootstrap = member.Configuration?.AllowBootstrap ?? (explanation is [>= '0' and <= '9', ..]);
-        return isEmpty && lacksVoters && mayBootstrap;
+        return isEmpty && lacksVoters && member.Configuration is { AllowBootstrap: true };
     }
 
     private static (int Present, int Needed)? GetBootstrapProgress(List<ReportingMember> reportingMembers, int memberCount)

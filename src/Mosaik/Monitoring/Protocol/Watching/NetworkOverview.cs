@@ -117,9 +117,6 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
 
     public TimeSpan? Uptime { get; init; }
 
-    /// <summary>The start time according to the node's own clock.</summary>
-    public DateTimeOffset StartedAt { get; init; }
-
     /// <summary>The node's Mosaik version, or null if it has sent no report.</summary>
     public string? Version { get; init; }
 

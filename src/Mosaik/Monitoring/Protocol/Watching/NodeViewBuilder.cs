@@ -206,7 +206,6 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         var view = node.View with
         {
             Address = entry.Address.EndPoints.MinBy(static e => e.Address.GetAddressBytes().Length)?.ToString(), // prefer IPv4
-            StartedAt = entry.StartedAt,
             Configuration = node.Samples.Newest?.Report.Details?.Configuration,
             Host = node.Samples.Newest?.Report.Details?.Host,
             Version = node.Samples.Newest?.Report.Version,

@@ -70,10 +70,7 @@ internal sealed class BroadcastRouter
         }
     }
 
-    /// <summary>
-    /// Returns the send queues (backlogs) of the given peers. Peers whose older Mosaik version does not support addressed messages are
-    /// always included, because they must receive every message.
-    /// </summary>
+    /// <summary>Returns the send queues (backlogs) of the given peers.</summary>
     public List<Backlog> GetRecipients(PeerId[] peers)
     {
         List<Backlog> recipients = [];
@@ -81,7 +78,7 @@ internal sealed class BroadcastRouter
         {
             foreach (var sendingLink in _sendingLinks)
             {
-                if (!sendingLink.SupportsAddressedMessages || peers.Contains(sendingLink.Link.RemoteId))
+                if (peers.Contains(sendingLink.Link.RemoteId))
                     recipients.Add(sendingLink.Backlog);
             }
         }
@@ -99,9 +96,9 @@ internal sealed class BroadcastRouter
     public List<(PeerId Peer, bool IsLikely)> GetSubscribers(Topic topic) =>
         SelectRecipients([topic], sendingLink => (sendingLink.Link.RemoteId, sendingLink.Route.IsLikelySubscribed([topic])));
 
-    public SendingLink AddSendingLink(Link link, Backlog backlog, bool isAddressable)
+    public SendingLink AddSendingLink(Link link, Backlog backlog)
     {
-        var sendingLink = new SendingLink(link, backlog, isAddressable, new RouteCore());
+        var sendingLink = new SendingLink(link, backlog, new RouteCore());
         lock (_lock)
             _sendingLinks.Add(sendingLink);
         _context.BroadcastPeers.Add(link, probe: null); // a probe is a control message, so only a receiving link can send one
@@ -133,7 +130,7 @@ internal sealed class BroadcastRouter
     /// <summary>Handles a control message. Unknown message kinds are ignored, so that later releases can add more.</summary>
     public void OnMessage(SendingLink sendingLink, ReadOnlySpan<byte> bytes)
     {
-        if (_subscriber is null || !sendingLink.SupportsAddressedMessages)
+        if (_subscriber is null)
             return;
         if (ControlMessage.Decode(bytes) is not { } message || message.Kind == ControlKind.Probe)
             return; // the transport acknowledges a failure detector's probe
@@ -254,8 +251,8 @@ internal sealed class BroadcastRouter
         }
     }
 
-    /// <summary>A connection on which this node sends. <c>SupportsAddressedMessages</c> is false for a peer on an earlier release.</summary>
-    internal sealed record SendingLink(Link Link, Backlog Backlog, bool SupportsAddressedMessages, RouteCore Route);
+    /// <summary>A connection on which this node sends.</summary>
+    internal sealed record SendingLink(Link Link, Backlog Backlog, RouteCore Route);
 
     /// <summary>A connection on which this node listens. Its reverse direction carries the control messages for that peer.</summary>
     private sealed class ReceivingLink(BroadcastRouter router, Link link, Signal wake, SubscriberCore.SenderSession? session) : IBackChannel

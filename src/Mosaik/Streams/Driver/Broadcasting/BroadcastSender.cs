@@ -87,7 +87,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
     /// <summary>
     /// Sends a message to <paramref name="peers"/>, to the subscribers of <paramref name="topics"/>, or to all nodes if both are null.
     /// </summary>
-    /// <remarks>The send cannot be cancelled, because listeners on earlier releases treat a skipped sequence number as a loss.</remarks>
+    /// <remarks>The send cannot be cancelled, because the message is in the replay buffer from the start.</remarks>
     public ValueTask SendAsync(T datum, PeerId[]? peers, Topic[]? topics)
     {
         var message = EncodeMessage(datum);
@@ -110,14 +110,13 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
 
     /// <summary>
     /// Registers a listener's connection, and adds the messages to replay to <paramref name="preamble"/>, which the producer sends first.
-    /// <paramref name="isAddressable"/> is true if the listener supports messages to selected recipients, which earlier releases do not.
     /// </summary>
-    public IFramedConnection Open(Link link, Backlog backlog, bool isAddressable, Queue<byte[]> preamble)
+    public IFramedConnection Open(Link link, Backlog backlog, Queue<byte[]> preamble)
     {
         lock (_lock)
         {
-            _core.CreatePreamble(_context.Now, isAddressable ? link.RemoteId : default(PeerId?)).ForEach(preamble.Enqueue);
-            return new Connection(this, _router.AddSendingLink(link, backlog, isAddressable));
+            _core.CreatePreamble(_context.Now, link.RemoteId).ForEach(preamble.Enqueue);
+            return new Connection(this, _router.AddSendingLink(link, backlog));
         }
     }
 
@@ -174,8 +173,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
         public void OnMessage(ReadOnlySpan<byte> message) => sender._router.OnMessage(sendingLink, message);
 
         // With isComplete, the listener knows that any sequence numbers it did not receive were for other nodes, and reports no gap.
-        public byte[] CreateFinalMessage(bool hasDiscardedMessages) =>
-            sender.CreateDepartureFrame(isComplete: sendingLink.SupportsAddressedMessages && !hasDiscardedMessages);
+        public byte[] CreateFinalMessage(bool hasDiscardedMessages) => sender.CreateDepartureFrame(isComplete: !hasDiscardedMessages);
 
         public void OnClosed(CloseCode? remoteCode)
         {

@@ -50,11 +50,8 @@ internal sealed class BroadcastSenderCore(ulong session)
     /// number and age of the newest message that has left the replay buffer, so that the listener can tell whether it has missed messages.
     /// </summary>
     /// <param name="now">The time.</param>
-    /// <param name="listener">
-    /// The listener's id, to omit messages addressed to other peers. Null replays every message, which is required for earlier releases,
-    /// because they report skipped sequence numbers as gaps.
-    /// </param>
-    public List<byte[]> CreatePreamble(TimeSpan now, PeerId? listener = null)
+    /// <param name="listener">The listener's id, to omit messages addressed to other peers.</param>
+    public List<byte[]> CreatePreamble(TimeSpan now, PeerId listener)
     {
         Trim(now);
         var sequence = _lastSequence - (ulong)_replayBuffer.Count;
@@ -63,7 +60,7 @@ internal sealed class BroadcastSenderCore(ulong session)
         foreach (var (message, sentAt, recipients) in _replayBuffer)
         {
             sequence++;
-            if (listener is not { } peer || recipients is null || recipients.Contains(peer))
+            if (recipients is null || recipients.Contains(listener))
                 messages.Add(new BroadcastHeader(BroadcastFrameKind.Replay, sequence, Age: now - sentAt)
                     .Encode(payload: message.AsSpan(BroadcastHeader.MessageHeaderLength)));
         }
@@ -73,7 +70,7 @@ internal sealed class BroadcastSenderCore(ulong session)
 
     /// <summary>Returns the final message of a connection that closes gracefully.</summary>
     /// <param name="isComplete">
-    /// True if the listener tolerates skipped sequence numbers and was sent every message addressed to it. The final message then has
+    /// True if the listener was sent every message addressed to it. The final message then has
     /// sequence number 0, so that the listener reports no gap.
     /// </param>
     public byte[] CreateDepartureFrame(bool isComplete = false) =>

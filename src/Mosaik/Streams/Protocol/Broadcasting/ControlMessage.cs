@@ -9,7 +9,7 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 /// </remarks>
 internal enum ControlKind : byte
 {
-    /// <summary>A liveness probe for custom transports and earlier releases. It only makes the peer's transport send an acknowledgement.</summary>
+    /// <summary>A liveness probe for custom transports. It only makes the peer's transport send an acknowledgement.</summary>
     Probe = 0,
 
     /// <summary>

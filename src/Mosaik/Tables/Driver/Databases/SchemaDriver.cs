@@ -183,8 +183,8 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
         catch (GroupOfflineException error) when (error.Reason == OfflineReason.UpgradePending)
         {
             return new(
-                SchemaProblemKind.Refused, $"an index over a member of a key needs a newer version of Mosaik on all members: {error.Message.TrimEnd('.')}",
-                "Upgrade the library in one release, and add the index in the next");
+                SchemaProblemKind.Refused, $"an index over a member of a key needs a feature level that the database cannot activate yet: {error.Message.TrimEnd('.')}",
+                "Start all voters of the database, or replace the lost ones");
         }
     }
 

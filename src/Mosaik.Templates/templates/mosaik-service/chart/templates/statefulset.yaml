@@ -37,7 +37,8 @@ spec:
             - { name: Mosaik__Listen, value: "{{ $address }}:7001" }
             - { name: Mosaik__Replicas, value: "{{ int .Values.voters }}" }
             - { name: Mosaik__DataDirectory, value: /data/mosaik }
-            - { name: Mosaik__QuorumHoldTime, value: "{{ int .Values.quorumHoldSeconds }}s" }
+            # The value is empty for 0, which also overrides a hold in appsettings.json.
+            - { name: Mosaik__QuorumHoldTime, value: "{{ with int .Values.quorumHoldSeconds }}{{ . }}s{{ end }}" }
             # The setting WaitForPeers, in a form that an image with an older Mosaik ignores instead of rejecting it.
             - { name: MOSAIK_WAIT_FOR_PEERS, value: "true" }
             - { name: Mosaik__PrometheusEndpoint, value: "{{ $address }}:9464" }

@@ -26,8 +26,8 @@ internal sealed class PartitionTieBreak(
     // The size with which those peers outnumber a rival. It counts for a while although this node commits, so that the rival can adopt its log.
     private (int Size, TimeSpan Until) _restoredSide;
 
-    // Majority mode lets only one side commit, and legacy peers (such as Rust nodes) do not support the tie-break.
-    private bool IsApplicable => !settings.IsMajorityMode && !bootstrapHistory.HasHadLegacyPeer && !log.Committed.Index.IsZero;
+    // Majority mode lets only one side commit, and Rust peers do not support the tie-break.
+    private bool IsApplicable => !settings.IsMajorityMode && !bootstrapHistory.HasHadRustPeer && !log.Committed.Index.IsZero;
 
     /// <summary>
     /// The number of members on this node's side. New bonds are excluded, so that the other side is not counted when the partition heals.

@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// </summary>
 /// <remarks>
 /// A fed member's <see cref="BondView.FedIndex"/> is never below the commit index, so compaction cannot remove an entry before it is sent.
-/// The messages are ordinary AppendEntries, which earlier releases accept.
+/// The messages are ordinary AppendEntries.
 /// </remarks>
 internal sealed class CommitFeed
 {

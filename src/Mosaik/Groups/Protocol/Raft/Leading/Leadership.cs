@@ -30,6 +30,7 @@ internal sealed class Leadership
     private readonly QueuedReads _reads;
     private readonly StepContext _step;
     private readonly DepartureTracker _departure;
+    private readonly KnownMembers _knownMembers;
     private bool _isTransferringLeadership;
     private GroupMember? _successor;
     private PeerId? _preferredSuccessor;
@@ -48,7 +49,7 @@ internal sealed class Leadership
     /// <summary>Creates the state of a newly elected leader. <see cref="Start"/> announces it to the other members.</summary>
     public Leadership(
         RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PendingCalls pendingCalls, ProgressTracker progress,
-        PartitionTieBreak tieBreak, DepartureTracker departure, Term term)
+        PartitionTieBreak tieBreak, DepartureTracker departure, KnownMembers knownMembers, Term term)
     {
         _settings = settings;
         _step = step;
@@ -58,6 +59,7 @@ internal sealed class Leadership
         _electedAt = step.Now;
         _progress = progress;
         _departure = departure;
+        _knownMembers = knownMembers;
         _replicator = new Replicator(settings, step, bonds, log, tieBreak, term);
         _feed = new CommitFeed(settings, step, bonds, log, _replicator, term);
         _calls = new QueuedCalls(settings, step, pendingCalls, _feed);
@@ -154,16 +156,16 @@ internal sealed class Leadership
     }
 
     /// <summary>Appends the entry that activates a feature level (state machine version), if that is possible now.</summary>
-    public void ActivateFeatureLevel(int level, RaftSettings settings, IReadOnlyList<VoterRecord> knownVoters)
+    public void ActivateFeatureLevel(int level)
     {
         if (level <= _log.Configs.Level || _log.Configs.Current is not { } voterSet || !IsConfigCommitted)
             return;
         if (_isTransferringLeadership
-            || !voterSet.Contains(settings.Member) || FeatureLevelBlocker.Find(level, settings, _bonds, _log.Configs, knownVoters) is not null)
+            || !voterSet.Contains(_settings.Member) || FeatureLevelBlocker.Find(level, _settings, _bonds, _log.Configs, _knownMembers.Voters) is not null)
             return;
         Quiescence.End();
-        var voters = new VoterSet(voterSet.Members, settings.GetTargetSize(voterSet));
-        var entry = new ConfigEntry(ConfigChangeKind.Activate, settings.Member, voters) { Level = level, IsSealed = _log.Configs.IsSealed };
+        var voters = new VoterSet(voterSet.Members, _settings.GetTargetSize(voterSet));
+        var entry = new ConfigEntry(ConfigChangeKind.Activate, _settings.Member, voters) { Level = level, IsSealed = _log.Configs.IsSealed };
         AppendConfigOrNoOpEntry(entry.Encode());
     }
 
@@ -253,6 +255,10 @@ internal sealed class Leadership
         AdvanceCommit();
         if (!TryChangeConfig())
             return false;
+
+        // Nothing waits for the baseline level. A membership change, a seal or a voter of an unknown level postpones it to a later step.
+        if (_log.Configs.Level < _settings.BaselineLevel && SettledVoters is not null)
+            ActivateFeatureLevel(_settings.BaselineLevel);
 
         if (_feed.HasMembers && !Quiescence.IsActive && VotersWhileFeeding is null)
             _feed.Stop();

@@ -100,7 +100,6 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     public override void OnHeartbeat(ulong commitIndex)
     {
         _voterReplacement.OnHeartbeat(commitIndex);
-        _quorumPolicy.ReportSurplusVoters();
 
         // Warn only if the voter set stays below a majority of its target size, which is briefly normal while a cluster shuts down.
         if (_configs.IsBelowMajority)

@@ -10,7 +10,7 @@ internal sealed class VoterCountAgreement(RaftSettings settings, BondTable bonds
 {
     /// <summary>
     /// Returns a larger count if more than half of the voters and standbys are configured with it, or a smaller count if all of them are.
-    /// Returns <paramref name="current"/> otherwise, and also while a member without resizing support is connected.
+    /// Returns <paramref name="current"/> otherwise.
     /// </summary>
     public int GetTargetCount(int current)
     {
@@ -19,9 +19,7 @@ internal sealed class VoterCountAgreement(RaftSettings settings, BondTable bonds
         var margin = 1; // this node's own vote
         foreach (var bond in bonds)
         {
-            if (bond.Profile.DesiredVoters is not { } desiredCount)
-                return current; // this member does not support resizing
-            if (!bond.IsVoterOrStandby)
+            if (bond is not { IsVoterOrStandby: true, Profile.DesiredVoters: { } desiredCount })
                 continue;
             if (margin == 0)
                 leadingCount = desiredCount;

@@ -8,8 +8,8 @@ namespace Mosaik.Groups.Protocol.Raft.Leaving;
 /// <para>A leaving member goes from phase None to Announced (it still votes) to Final (it may stop), and sends each phase on its bonds
 /// (connections). Meanwhile the leader replaces it with a standby (a member that could become a voter), or shrinks the voter set.</para>
 /// <para>Only the leader knows when the leaving member's vote is no longer needed, so normally the leader <i>releases</i> the member, which
-/// makes it Final. <see cref="Evaluate"/> applies the release. It also lets this node stop without a release if the quorum is lost, if its
-/// vote is not needed and no leader responds, or under a legacy leader, which runs an earlier version that sends no releases.</para>
+/// makes it Final. <see cref="Evaluate"/> applies the release. It also lets this node stop without a release if the quorum is lost, or if its
+/// vote is not needed and no leader responds. A Rust leader never sends a release.</para>
 /// </remarks>
 /// <param name="settings">The group's settings. <c>Member</c> is this node.</param>
 /// <param name="step">Supplies the time of the current event loop iteration, and sends messages.</param>
@@ -128,7 +128,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     /// </summary>
     public void SendPhase(BondView bond)
     {
-        if (Phase != DeparturePhase.None && bond.AnnouncesDeparture) // false if the peer does not support Leaving messages
+        if (Phase != DeparturePhase.None && bond.SupportsExtensions)
             step.Send(bond, RaftFrames.EncodeLeaving(Phase == DeparturePhase.Final ? LeavingStep.Final : LeavingStep.Announced, _isUrgent, _requestsHold));
     }
 
@@ -136,7 +136,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     public bool TryReceive(BondView bond, ReadOnlySpan<byte> message)
     {
         // The bytes are the message kind, a LeavingStep and an optional byte: 1 for urgent, or 2 for a hold.
-        if (!bond.AnnouncesDeparture || message.Length < 2 || message[1] > (byte)LeavingStep.Released)
+        if (!bond.SupportsExtensions || message.Length < 2 || message[1] > (byte)LeavingStep.Released)
             return false;
         bond.IsDepartureUrgent |= message.Length > 2 && message[2] == 1;
         bond.RequestsHold |= message.Length > 2 && message[2] == 2;
@@ -185,18 +185,13 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
         }
 
         var isLocalVoteNeeded = voterSet is not null && IsLocalVoteNeeded(voterSet);
-        var isLegacyLeader = leaderBond is { AnnouncesDeparture: false };
-        var canLeaderRelease = leader is not null && !isLegacyLeader;
-        if (awaitsSuccessor)
-            _graceDeadline = null; // stay for the election
-        else if (!isLocalVoteNeeded && !canLeaderRelease)
-            MarkFinal(); // no release will arrive
-        else if (!isLocalVoteNeeded)
+        var canLeaderRelease = leader is not null && leaderBond is not { SupportsExtensions: false };
+        if (awaitsSuccessor || isLocalVoteNeeded)
+            _graceDeadline = null; // stay for the election, and while the vote is needed
+        else if (canLeaderRelease)
             MarkFinalAfterGracePeriod(); // give the leader time to send a release
-        else if (isLegacyLeader && IsNextToLeave(voterSet!)) // a needed vote implies a voter set
-            MarkFinalAfterGracePeriod(); // give other leaving voters time to announce themselves
         else
-            _graceDeadline = null; // stay while the vote is needed
+            MarkFinal(); // no release will arrive
     }
 
     private void AdvanceTo(DeparturePhase phase)
@@ -219,7 +214,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     // replacement, that this node is not connected to yet. If the leader has no quorum either, this node soon times out on that leader.
     private bool IsQuorumUnreachable(VoterSet voterSet, BondView? leaderBond)
     {
-        var followsActiveLeader = leaderBond is { AnnouncesDeparture: true, Departure: not DeparturePhase.Final };
+        var followsActiveLeader = leaderBond is { Departure: not DeparturePhase.Final };
         return !followsActiveLeader && CountConnectedNonFinalVoters(voterSet) < configs.QuorumSize;
     }
 
@@ -253,15 +248,8 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     }
 
     // Whether a staying member could permanently lose its quorum if this node stopped without a release. That risk exists if voters have
-    // no disk, because they restart without their state. SupportsReducedVoterSets means that the member's version can shrink the voter set.
-    private bool IsQuorumAtRiskFor(BondView bond) =>
-        Selection.NeedsPermissionToStop(settings.Member) && bond is { IsStayingVoterOrStandby: true, SupportsReducedVoterSets: true };
+    // no disk, because they restart without their state.
+    private bool IsQuorumAtRiskFor(BondView bond) => Selection.NeedsPermissionToStop(settings.Member) && bond.IsStayingVoterOrStandby;
 
     private bool CanReplaceThisNode(BondView bond) => bond.IsStayingVoterOrStandby && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
-
-    // A legacy leader replaces a voter only after the voter has stopped. Leaving voters therefore stop one at a time, in id order. Each
-    // waits until the remaining voters plus one standby can commit the entry that adds the standby. The new set has Count + 1 voters.
-    private bool IsNextToLeave(VoterSet voterSet) => !IsMembershipChanging(voterSet)
-        && CountConnectedNonFinalVoters(voterSet) > (voterSet.Count + 1) / 2
-        && !voterSet.Members.Any(member => member < settings.Member && GetPhase(member) == DeparturePhase.Announced);
 }

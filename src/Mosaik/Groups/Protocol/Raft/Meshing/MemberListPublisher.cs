@@ -33,7 +33,7 @@ internal sealed class MemberListPublisher(RaftSettings settings, StepContext ste
         }
     }
 
-    // An earlier release announces no hash. It is not listed, so all members keep their bonds with it.
+    // A member of a group without a quorum announces no hash. It is not listed, so all members keep their bonds with it.
     private List<ListedMember> ListMembers()
     {
         List<ListedMember> members = [];

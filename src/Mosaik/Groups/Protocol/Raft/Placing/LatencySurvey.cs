@@ -69,14 +69,14 @@ internal sealed class LatencySurvey(RaftSettings settings, StepContext step, Bon
     /// <summary>Sends a probe that measures nothing.</summary>
     public void SendFlag(BondView bond, byte flag)
     {
-        if (bond.ReportsLatency)
+        if (settings.IsMajorityMode)
             step.Send(bond, RaftFrames.Encode(RaftMessageKind.LatencyProbe, [flag]));
     }
 
     /// <summary>Answers a probe. A voter then measures its own round trips for the leader's next probe. Returns false if it is malformed.</summary>
     public bool TryReceiveProbe(BondView sender, ReadOnlySpan<byte> message)
     {
-        if (!sender.ReportsLatency || message is not [_, var flags, ..])
+        if (!settings.IsMajorityMode || message is not [_, var flags, ..])
             return false;
 
         // A leader that intends to move says how many members it reaches. A voter that reaches fewer would cut a member off, and declines.
@@ -96,7 +96,7 @@ internal sealed class LatencySurvey(RaftSettings settings, StepContext step, Bon
 
     private void Probe(BondView bond, ReadOnlySpan<byte> body)
     {
-        if (bond.ReportsLatency && bond.Latency.TryStartProbe(step.Now))
+        if (bond.Latency.TryStartProbe(step.Now))
             step.Send(bond, RaftFrames.Encode(RaftMessageKind.LatencyProbe, body));
     }
 }

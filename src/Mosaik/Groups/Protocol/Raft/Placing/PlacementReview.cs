@@ -144,7 +144,7 @@ internal sealed class PlacementReview(RaftSettings settings, StepContext step, B
                 Zone = bond.Profile.Zone,
                 Host = bond.Profile.Host,
                 Name = bond.Profile.Name,
-                IsStable = bond is { ReportsLatency: true, IsStayingVoterOrStandby: true } && !IsNew(bond) && progress.IsKeepingUp(bond, _previousCommit),
+                IsStable = bond is { IsStayingVoterOrStandby: true } && !IsNew(bond) && progress.IsKeepingUp(bond, _previousCommit),
             };
             members.Add(isMeasured ? WithReport(member, bond.Latency.Report, bond.Latency.GetAckLatency(step.Now)) : member);
         }

@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Protocol.Raft.Verifying;
 /// <remarks>
 /// In a <i>round</i>, the leader names the last entry of its log. No member has applied a later entry when that request arrives, because
 /// bonds are ordered. Each member captures its state after that entry, hashes it in slices, and responds. The leader then announces the
-/// verdict. A round writes nothing to the log, so it also works beside older releases and Rust members, which are skipped.
+/// verdict. A round writes nothing to the log, so it also works beside Rust members, which are skipped.
 /// </remarks>
 internal sealed class StateVerifier(ISyncHost host, StepContext step, RaftLog log, IRaftMachine machine)
 {
@@ -53,7 +53,7 @@ internal sealed class StateVerifier(ISyncHost host, StepContext step, RaftLog lo
                 return TimeSpan.MaxValue;
             if (_isRequested)
                 return TimeSpan.Zero;
-            var isWorthwhile = log.Committed != _verifiedPosition && machine.CanHashState && host.Bonds.Any(static bond => bond.VerifiesState);
+            var isWorthwhile = log.Committed != _verifiedPosition && machine.CanHashState && host.Bonds.Any(static bond => bond.SupportsExtensions);
             return isWorthwhile ? _dueAt : TimeSpan.MaxValue;
         }
     }
@@ -106,7 +106,7 @@ internal sealed class StateVerifier(ISyncHost host, StepContext step, RaftLog lo
     /// <summary>Returns false on a protocol violation.</summary>
     public bool TryReceive(BondView sender, ReadOnlySpan<byte> bytes)
     {
-        var message = sender.VerifiesState ? VerifyMessage.Read(bytes) : null;
+        var message = sender.SupportsExtensions ? VerifyMessage.Read(bytes) : null;
         switch (message)
         {
             case VerifyMessage.Request request when sender.Peer == host.Leader:
@@ -146,8 +146,8 @@ internal sealed class StateVerifier(ISyncHost host, StepContext step, RaftLog lo
         round.Add(host.Settings.LocalId, isAwaited: true);
         foreach (var bond in host.Bonds)
         {
-            round.Add(bond.Peer, isAwaited: bond.VerifiesState);
-            if (bond.VerifiesState)
+            round.Add(bond.Peer, isAwaited: bond.SupportsExtensions);
+            if (bond.SupportsExtensions)
                 step.Send(bond, new VerifyMessage.Request(round.Position).ToFrame());
         }
 
@@ -177,7 +177,7 @@ internal sealed class StateVerifier(ISyncHost host, StepContext step, RaftLog lo
         var previous = Verdict is null ? null : Verdict with { Differing = [.. Verdict.Differing.Except(round.Unhashable)] };
         var verdict = StateVerdict.Decide(round.Position.Index, round.Hashes, previous);
         Accept(verdict);
-        foreach (var bond in host.Bonds.Where(static bond => bond.VerifiesState))
+        foreach (var bond in host.Bonds.Where(static bond => bond.SupportsExtensions))
             step.Send(bond, new VerifyMessage.Result(verdict).ToFrame());
     }
 
@@ -201,7 +201,7 @@ internal sealed class StateVerifier(ISyncHost host, StepContext step, RaftLog lo
     {
         log.Breakpoint = null;
         localHash.IsCaptured = log.Committed == localHash.Position && IsInSync(localHash);
-        localHash.Hasher = localHash.IsCaptured ? machine.CaptureState(host.HasHadLegacyPeer) : null;
+        localHash.Hasher = localHash.IsCaptured ? machine.CaptureState(host.HasHadRustPeer) : null;
         localHash.NextSliceAt = step.Now;
     }
 

@@ -7,10 +7,6 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// </summary>
 internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
 {
-    // Set once a voter from an earlier release connects. Under the legacy rule, exactly the configured number of voters must be present,
-    // and there is no separate bootstrap quorum.
-    private bool _usesLegacyRule;
-
     /// <summary>F, the size of the bootstrap quorum.</summary>
     public int BootstrapQuorumSize => ComputeSize(settings.InitialVoterCount, settings.MaxBootstrapMembers);
 
@@ -18,28 +14,14 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
     public BootstrapPermit Permit { get; set; }
 
     /// <summary>Whether the bootstrap needs a unanimous vote, which allows more than 2F − 1 voters.</summary>
-    public bool NeedsEveryVote => Permit == BootstrapPermit.Unanimous && !_usesLegacyRule;
+    public bool NeedsEveryVote => Permit == BootstrapPermit.Unanimous;
 
     /// <summary>The maximum number of voters that may run during the bootstrap.</summary>
-    public int MaxBootstrapVoters
-    {
-        get
-        {
-            if (_usesLegacyRule)
-                return settings.InitialVoterCount;
-            return NeedsEveryVote ? int.MaxValue : (2 * BootstrapQuorumSize) - 1;
-        }
-    }
-
-    /// <summary>The number of running voters above which a surplus is reported. Only the legacy rule has such a limit.</summary>
-    public int MaxVotersAfterBootstrap => _usesLegacyRule ? settings.InitialVoterCount + (settings.InitialVoterCount / 2) : int.MaxValue;
+    public int MaxBootstrapVoters => NeedsEveryVote ? int.MaxValue : (2 * BootstrapQuorumSize) - 1;
 
     /// <summary>Whether F votes are needed in addition to the ordinary quorum.</summary>
-    public bool IsActive => configs.Committed is null && !_usesLegacyRule;
+    public bool IsActive => configs.Committed is null;
 
     /// <summary>Computes F: the configured voter count, or a majority of <paramref name="maxMembers"/> (0 if not set) if that is more.</summary>
     public static int ComputeSize(int voterCount, int maxMembers) => Math.Max(voterCount, (maxMembers / 2) + 1);
-
-    /// <summary>Falls back to the legacy rule if the new peer is a voter from an earlier release.</summary>
-    public void OnBondUp(BondView bond) => _usesLegacyRule |= bond is { IsVoterOrStandby: true, SupportsBootstrapQuorum: false };
 }

@@ -156,9 +156,7 @@ internal sealed class MajorityQuorumPolicy(
         // There is no voter set yet, so the winner would bootstrap the group with voters chosen from its supporters.
         if (_bootstrapRule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse)
             return false;
-        if (_bootstrapRule.NeedsEveryVote && !HasEveryVote(election))
-            return false;
-        return election.Supporters.Count >= settings.InitialVoterCount;
+        return !_bootstrapRule.NeedsEveryVote || HasEveryVote(election);
     }
 
     /// <inheritdoc/>
@@ -192,20 +190,7 @@ internal sealed class MajorityQuorumPolicy(
         step.RaiseEvent(new RaftEvent.NoQuorum(presentCount, quorumSize));
     }
 
-    /// <summary>Raises an event if too many voters are running. After the bootstrap, only members of earlier releases impose a limit.</summary>
-    public void ReportSurplusVoters()
-    {
-        var voters = RunningVoterCount;
-        var limit = _bootstrapRule.MaxVotersAfterBootstrap;
-        if (voters > limit)
-            ReportTooManyVoters(voters, limit);
-    }
-
-    public override void OnBondUp(BondView bond)
-    {
-        _bootstrapRule.OnBondUp(bond);
-        _lostVoters.Remove(bond.Member);
-    }
+    public override void OnBondUp(BondView bond) => _lostVoters.Remove(bond.Member);
 
     public override void OnBondDown(GroupMember member, bool hasDeparted) => _lostVoters.RecordDisconnect(member, hasDeparted);
 

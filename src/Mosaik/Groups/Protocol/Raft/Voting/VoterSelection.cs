@@ -56,21 +56,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         // While a voter with a disk is leaving, a reduced set omits diskless voters (see GetDroppableVoters). Do not add them back yet.
         if (configs.IsReduced && !standby.IsDurable && voterSet.Members.Any(member => HasDisk(member) && departure.GetPhase(member) > DeparturePhase.None))
             return false;
-        var achievableSize = voterSet.Count; // the size if all standbys were added
-        var isDiskAvailable = false;
-        foreach (var bond in bonds)
-        {
-            if (!bond.IsStayingVoterOrStandby || voterSet.Contains(bond.Member))
-                continue;
-            achievableSize++;
-            isDiskAvailable |= bond.IsDurable;
-        }
-
-        // A standby that runs an earlier release would commit writes with a majority of the actual size, not of the target size. Add it
-        // to a reduced set only if both majorities can become equal. For a target of 5, the set must reach 4: both majorities are then 3.
-        return configs.IsReduced
-            ? standby.SupportsReducedVoterSets || achievableSize / 2 >= settings.GetTargetSize(voterSet) / 2
-            : standby.IsDurable || !isDiskAvailable;
+        return configs.IsReduced || standby.IsDurable
+            || !bonds.Any(voterSet, static (voters, bond) => bond is { IsStayingVoterOrStandby: true, IsDurable: true } && !voters.Contains(bond.Member));
     }
 
     /// <summary>Whether a standby that could replace the voter has disconnected recently and may return.</summary>
@@ -138,12 +125,10 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         var eligibleMembers = GetDroppableVoters(voterSet);
         if (eligibleMembers.Length == 0 || eligibleMembers.Length == voterSet.Count)
             return null;
-        if (bonds.Any(static bond => bond.Profile.DesiredVoters is null))
-            return null; // a member runs a release that cannot read entries with a target size
 
         // Drop one of the eligible members, provided that all other voters could lead the reduced set. False sorts first, so the order is:
         // disconnected or Final, then Announced, then diskless. Among equal voters, this node is dropped last.
-        return voterSet.Members.Except(eligibleMembers).All(CanLeadReducedSet)
+        return voterSet.Members.Except(eligibleMembers).All(IsStayingOrAnnounced)
             ? eligibleMembers.MinBy(member => (IsStayingOrAnnounced(member), IsStaying(member), HasDisk(member), member == settings.Member))
             : null;
     }
@@ -169,10 +154,6 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     private bool IsStaying(GroupMember member) => departure.GetPhase(member) == DeparturePhase.None;
 
     private bool IsStayingOrAnnounced(GroupMember member) => departure.GetPhase(member) is { } phase && phase < DeparturePhase.Final;
-
-    // A leader that runs an earlier release would acknowledge writes that too few voters have stored. Find returns null for this node.
-    private bool CanLeadReducedSet(GroupMember member) =>
-        IsStayingOrAnnounced(member) && bonds.Find(member) is null or { SupportsReducedVoterSets: true };
 
     private (string? Zone, string? Host) GetSite(GroupMember member) =>
         member == settings.Member ? (settings.Zone, settings.Host) : bonds.Find(member) is { } bond ? (bond.Profile.Zone, bond.Profile.Host) : default;
