@@ -20,6 +20,13 @@ public sealed partial record NetworkOptions
     /// <summary>The risks that the node accepts deliberately. The default is <see cref="Allowances.None"/>.</summary>
     public Allowances Allow { get; init; }
 
+    /// <summary>
+    /// Whether the network includes nodes of the Rust <c>mosaik</c> crate. They can prove no key, have no disk or fixed quorum, and cannot
+    /// read JSON. If true, the node therefore needs no <see cref="Key"/> and no <see cref="DataDirectory"/>, and its defaults are
+    /// <c>Safety.Available</c> and <see cref="DatumFormat.Postcard"/>. All other checks still apply. The default is false.
+    /// </summary>
+    public bool RustCompatible { get; init; }
+
     /// <summary>Whether the options derive from <see cref="SafeDefaults"/>, so that the node applies <see cref="ClusterRequirements"/>.</summary>
     internal bool HasSafeDefaults { get; init; }
 
