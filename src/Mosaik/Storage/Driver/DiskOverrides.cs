@@ -9,6 +9,9 @@ internal sealed record DiskOverrides
     /// <summary>The disk to use instead of the data directory.</summary>
     public IDisk? Disk { get; init; }
 
+    /// <summary>The disk to use instead of the parent of the machine directories. The nodes of one simulated machine share it.</summary>
+    public IDisk? MachineRoot { get; init; }
+
     public JournalLimits Limits { get; init; } = new();
 
     /// <summary>A simulated delay that is awaited before each job.</summary>
