@@ -58,6 +58,9 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     /// </summary>
     public int MaxPayload { get; set; } = int.MaxValue;
 
+    /// <summary>The encoded trace context of the message's writer. Only shared subscriptions send it.</summary>
+    public byte[]? Trace { get; set; }
+
     int ILimitedOutput.MaxValueBytes => MaxPayload;
 
     /// <summary>Rents a frame from the process-wide pool.</summary>
@@ -73,6 +76,7 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     public void Reset()
     {
         Length = HeaderLength;
+        Trace = null;
         _referenceCount = 1;
     }
 

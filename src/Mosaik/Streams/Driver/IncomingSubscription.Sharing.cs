@@ -21,8 +21,9 @@ internal sealed partial class IncomingSubscription<T>
     {
         var member = link.Member;
         await member.WaitForRoomAsync(_stop.Token).ConfigureAwait(false);
-        receiver.MaxPayload = (int)Math.Min(int.MaxValue, SharingWire.MessageHeaderBytes + Math.Max(_consumer.MaxMessageBytes, (long)sizeof(uint)));
+        receiver.MaxPayload = (int)Math.Min(int.MaxValue, SharingWire.MessageHeaderBytes + Math.Max(_consumer.MaxMessageBytes, (long)SharingWire.MaxTraceBytes));
         List<(MemberCore<T>.Item, MessageOutcome?)> batch = [];
+        byte[]? trace = null; // of the next message
         while (true)
         {
             var frame = await receiver.ReceiveAsync(_stop.Token).ConfigureAwait(false);
@@ -44,6 +45,12 @@ internal sealed partial class IncomingSubscription<T>
         {
             if (!SharingWire.TryReadHeader(frame, out var kind, out var slot, out var key))
                 throw receiver.AbortUndecodable(new DecodeError("the frame of a shared subscription is malformed", Offset: 0));
+            if (kind == ProducerFrame.Trace)
+            {
+                trace = frame[1..].ToArray();
+                return;
+            }
+
             if (kind is ProducerFrame.NewGeneration or ProducerFrame.Waiting)
             {
                 Flush();
@@ -60,9 +67,12 @@ internal sealed partial class IncomingSubscription<T>
             MessageOutcome? outcome = MessageOutcome.Skipped;
             if (kind == ProducerFrame.TooLarge)
                 OnTooLarge(BinaryPrimitives.ReadUInt32LittleEndian(payload));
+            else if (payload.Length > _consumer.MaxMessageBytes) // the link's limit leaves room for a trace context
+                throw receiver.AbortUndecodable(new DecodeError("the message is larger than the member allows", Offset: 0));
             else if (TryDecode(receiver, payload, out message))
                 outcome = _filter is null || _filter.Matches(message) ? null : MessageOutcome.Finished;
-            batch.Add((new MemberCore<T>.Item(link, slot, key, message!, payload.Length), outcome)); // the core reads no message that has an outcome
+            batch.Add((new MemberCore<T>.Item(link, slot, key, message!, payload.Length) { Trace = trace }, outcome)); // the core reads no message that has an outcome
+            trace = null;
         }
 
         void Flush()

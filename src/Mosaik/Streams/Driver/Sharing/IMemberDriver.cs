@@ -14,6 +14,9 @@ internal interface IMemberDriver
     /// <summary>The producers that cannot serve this member, ordered by id, each with a sentence that says why and what to do.</summary>
     IReadOnlyList<(PeerId Producer, string Problem)> RefusingProducers { get; }
 
+    /// <summary>Whether no message runs or waits on this member.</summary>
+    bool IsIdle { get; }
+
     /// <summary>Stops the member, and completes when its links are closed. A handler that ignores its cancellation may still run.</summary>
     Task LeaveAsync();
 }

@@ -18,7 +18,7 @@ internal sealed class MemberDriver<T> : IMemberDriver
     private readonly Lock _lock = new();
     private readonly StreamContext _context;
     private readonly SharedSubscriptionOptions<T> _options;
-    private readonly Func<StreamMessage<T>, CancellationToken, Task> _handler;
+    private readonly HandlerRunner<T> _handler;
     private readonly Action<IMemberDriver> _unregister;
     private readonly MemberCore<T> _core;
     private readonly ConsumerDriver<T> _consumer;
@@ -36,7 +36,8 @@ internal sealed class MemberDriver<T> : IMemberDriver
         StreamContext context, StreamId stream, SharedSubscriptionOptions<T> options, Func<StreamMessage<T>, CancellationToken, Task> handler,
         Func<ConsumerOptions<T>, ConsumerDriver<T>> addConsumer, Action<IMemberDriver> unregister)
     {
-        (_context, Stream, _options, _handler, _unregister) = (context, stream, options, handler, unregister);
+        (_context, Stream, _options, _unregister) = (context, stream, options, unregister);
+        _handler = new HandlerRunner<T>(context, stream, options.Name, handler);
         Request = new SharingRequest(
             options.Name, options.GetKeyName() is { } key ? KeySelector<T>.GetWireName(key) : null, options.Consumer.QueueSize,
             options.Consumer.MaxDatumBytes ?? context.Options.MaxDatumBytes, options.Consumer.Criteria);
@@ -60,6 +61,8 @@ internal sealed class MemberDriver<T> : IMemberDriver
 
     /// <summary>Whether the member is stopping, and must open no further link.</summary>
     public bool IsLeaving => _stopRequested.IsCompleted;
+
+    public bool IsIdle => Read(() => _core.WorkerCount == 0);
 
     public Task StartAsync(CancellationToken cancellationToken) => _context.Scheduler.Start(() => RunAsync(cancellationToken));
 
@@ -235,14 +238,14 @@ internal sealed class MemberDriver<T> : IMemberDriver
             room?.TrySetResult();
             if (item is null)
                 break;
-            outcome = await HandleAsync(new StreamMessage<T>(item.Value, item.Link.Producer, item.Generation)).ConfigureAwait(false);
+            outcome = await HandleAsync(new StreamMessage<T>(item.Value, item.Link.Producer, item.Generation), item.Trace).ConfigureAwait(false);
         }
 
         if (IsLeaving)
             _changed.Set();
     }
 
-    private async ValueTask<MessageOutcome> HandleAsync(StreamMessage<T> message)
+    private async ValueTask<MessageOutcome> HandleAsync(StreamMessage<T> message, byte[]? trace)
     {
         for (var attempt = 1; !_handlerToken.IsCancellationRequested; attempt++)
         {
@@ -254,7 +257,7 @@ internal sealed class MemberDriver<T> : IMemberDriver
                     await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(delay, _handlerToken).ConfigureAwait(false);
                 }
 
-                await _handler(message, _handlerToken).ConfigureAwait(false);
+                await _handler.RunAsync(message, trace, _handlerToken).ConfigureAwait(false);
 
                 // A canceled handler may have returned without doing its work.
                 return _handlerToken.IsCancellationRequested ? MessageOutcome.Canceled : MessageOutcome.Finished;

@@ -246,6 +246,9 @@ internal sealed class MemberCore<T>(bool hasKey, int concurrency, int window, lo
 
         public long Generation { get; set; }
 
+        /// <summary>The encoded trace context of the message's writer, if it has one.</summary>
+        public byte[]? Trace { get; init; }
+
         /// <summary>The next message with the same key.</summary>
         public Item? Next { get; set; }
     }

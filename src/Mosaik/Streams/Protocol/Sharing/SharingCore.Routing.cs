@@ -18,7 +18,7 @@ internal sealed partial class SharingCore
     /// <param name="hasOrdinaryConsumers">Whether ordinary consumers set the pace of a producer that skips lagging members.</param>
     public bool HasCapacity(bool hasOrdinaryConsumers)
     {
-        if (limits.SkipsLagging && (hasOrdinaryConsumers || _isStalled))
+        if (HasRoomToHold || (limits.SkipsLagging && (hasOrdinaryConsumers || _isStalled)))
             return true;
         if (!Rule.HasKey || _active.Count == 0)
             return !IsFull(Count, _buffer.Bytes, Math.Max(1, _active.Count));
@@ -34,16 +34,8 @@ internal sealed partial class SharingCore
     /// <summary>Accepts a message that <see cref="Rule"/> has selected. The caller keeps its reference to the frame.</summary>
     public void Publish(SharedFrame frame, ulong key, TimeSpan now)
     {
-        if (IsAbandoning || (limits.SkipsLagging && IsLagging(key)))
-        {
-            frame.AddReference();
-            Abandon(frame, IsAbandoning ? AbandonCause.NoMember : AbandonCause.Lagging);
-        }
-        else
-        {
+        if (!TryMiss(frame, key))
             Route(_buffer.Add(frame, key, now));
-        }
-
         CheckInvariants();
     }
 
@@ -94,7 +86,7 @@ internal sealed partial class SharingCore
             if (next.TrySelectEncoded(entry.Frame.Payload.Span, out var key))
                 entry.Key = key;
             else
-                Abandon(_buffer.Remove(entry), AbandonCause.RuleChanged);
+                Abandon(entry, AbandonCause.RuleChanged);
         }
     }
 

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Diagnostics;
 using Mosaik.Networking;
-using Mosaik.Networking.Frames;
 using Mosaik.Networking.Protocol;
 using Mosaik.Waiting;
 
@@ -11,7 +10,7 @@ namespace Mosaik.Streams.Protocol.Sharing;
 /// <param name="BufferSize">The number of unfinished messages at which a member is full.</param>
 /// <param name="MaxBufferedBytes">The number of unfinished bytes at which a member is full.</param>
 /// <param name="SkipsLagging">Whether a lagging member misses messages instead of delaying the writes.</param>
-/// <param name="StallTimeout">How long messages wait for a missing member, or null for no limit.</param>
+/// <param name="StallTimeout">How long writes wait for stalled members if lagging ones are skipped, or null for no limit.</param>
 internal sealed record SharingLimits(int BufferSize, long MaxBufferedBytes, bool SkipsLagging, TimeSpan? StallTimeout);
 
 /// <summary>
@@ -19,8 +18,8 @@ internal sealed record SharingLimits(int BufferSize, long MaxBufferedBytes, bool
 /// keeps the message until that member acknowledges it, and assigns it again if the member leaves or fails.
 /// </summary>
 /// <remarks>
-/// This file has the members and the timeouts, and SharingCore.Routing.cs has the assignment. The caller serializes all calls, and empties
-/// <see cref="Effects"/> after each of them.
+/// This file has the members, SharingCore.Routing.cs has the assignment, and SharingCore.Lifetime.cs has the time without members. The caller
+/// serializes all calls, and empties <see cref="Effects"/> after each of them.
 /// </remarks>
 internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits)
 {
@@ -32,16 +31,8 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
     /// </summary>
     public const int IsolationDeliveries = 3;
 
-    /// <summary>How long a subscription without members and messages is remembered, and counts the messages that it misses.</summary>
-    public static readonly TimeSpan RetentionTime = TimeSpan.FromHours(1);
-
     private readonly SharedBuffer _buffer = new();
     private readonly List<SharedMember> _members = [];
-    private TimeSpan _lastMemberLeftAt;
-    private TimeSpan? _unservedSince; // since when messages have waited for a member while the producer was online
-    private TimeSpan _lastProgressAt;
-    private bool _isStalled;
-    private bool _isUnproven = true; // no member has finished a message since the subscription was new or abandoning
 
     public string Name { get; } = rule.Request.Name;
 
@@ -67,14 +58,6 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
 
     public long RedeliveredCount { get; private set; }
 
-    public long AbandonedCount { get; private set; }
-
-    /// <summary>Whether the subscription has lacked members for so long that each new message is given up at once.</summary>
-    public bool IsAbandoning { get; private set; }
-
-    /// <summary>The time at which the driver may forget the subscription, or null while it has members or messages.</summary>
-    public TimeSpan? ExpiresAt => _members.Count == 0 && Count == 0 ? _lastMemberLeftAt + RetentionTime : null;
-
     /// <summary>Adds a member. An earlier link of the same node has failed, even if this node has not noticed that yet.</summary>
     public void Add(SharedMember member)
     {
@@ -82,25 +65,22 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
             Fail(previous, SharingWire.MemberReplaced);
         (member.Role, member.Notice) = (MemberRole.Waiting, ProducerFrame.Waiting);
         _members.Add(member);
-        (IsAbandoning, _unservedSince) = (false, null);
+        OnMemberAdded();
         Rebalance();
     }
 
     /// <summary>Removes a member whose link has closed. Its unacknowledged messages are delivered again.</summary>
     public void OnLinkClosed(SharedMember member, CloseCode reason, bool isOnline, TimeSpan now)
     {
-        _lastMemberLeftAt = now;
+        OnMemberGone(now);
         if (member.Role == MemberRole.Removed)
             return;
         if (reason == CloseCode.NotAllowed) // an access rule or an incompatible type is no sign that a message crashes its members
             Return(member, kept: []);
         Fail(member, code: null);
-
-        // Such a member keeps retrying, and each attempt would otherwise block the other consumers for the stall timeout.
-        if (reason == CloseCode.NotAllowed && _isUnproven && isOnline && _members.Count == 0)
-            StartAbandoning();
-        else
-            Rebalance();
+        Rebalance();
+        if (reason == CloseCode.NotAllowed)
+            OnMemberRefused(isOnline);
     }
 
     /// <summary>Handles a frame from a member. Returns false if it violates the protocol, in which case the driver must close the link.</summary>
@@ -113,7 +93,7 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
         var isValid = kind == MemberFrame.Leaving ? TryLeave(member, frame, count) : TryAcknowledge(member, frame, count, now);
         if (member is { Role: MemberRole.Leaving, SentCount: 0 })
         {
-            _lastMemberLeftAt = now;
+            OnMemberGone(now);
             Remove(member, CloseCode.Success);
             Rebalance();
         }
@@ -136,6 +116,8 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
         {
             var entry = member.Ready.Dequeue();
             var payload = entry.Frame.Payload.Span;
+            if (entry.Frame.Trace is { } trace && member.Rule.Request.Version > 0)
+                SharingWire.WriteTrace(output, trace);
             SharingWire.WriteMessage(output, entry.Slot, entry.Key, payload, member.Rule.Request.MaxMessageBytes);
             member.IsIsolating = entry.DeliveryCount++ >= IsolationDeliveries;
             entry.IsSent = true;
@@ -147,7 +129,7 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
         return (count, bytes);
     }
 
-    /// <summary>Removes failed members, and applies the stall timeout. The driver calls it regularly while messages are unfinished.</summary>
+    /// <summary>Removes failed members, and applies the time limits. The driver calls it regularly while messages are unfinished.</summary>
     /// <param name="now">Monotonic time.</param>
     /// <param name="isOnline">Whether the producer accepts writes. An offline producer keeps its messages without a time limit.</param>
     /// <param name="getState">Asks the failure detector about a member.</param>
@@ -165,22 +147,11 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
 
         if (_members.Count < states.Count)
         {
-            _lastMemberLeftAt = now;
+            OnMemberGone(now);
             Rebalance();
         }
 
-        _unservedSince = _members.Count == 0 && isOnline && Count > 0 ? _unservedSince ?? now : null;
-        if (now - _unservedSince >= limits.StallTimeout)
-            StartAbandoning();
-        _isStalled = now - OldestAcceptedAt >= limits.StallTimeout && now - _lastProgressAt >= limits.StallTimeout;
-    }
-
-    /// <summary>Removes all members, and gives up all unfinished messages.</summary>
-    public void Close()
-    {
-        foreach (var member in _members.ToArray())
-            Remove(member, CloseCode.GracefulShutdown);
-        AbandonAll(AbandonCause.Closed);
+        CheckLifetime(now, isOnline, hasAnsweringMember: states.Exists(static item => item.State == PeerState.Answering));
     }
 
     private static bool CanSendNext(SharedMember member) => member.Ready.TryPeek(out var next)
@@ -194,11 +165,11 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
             var slot = SharingWire.GetSlot(frame, i);
             if (_buffer.FindSent(member, slot & ~SharingWire.SkippedFlag) is not { } entry)
                 return false;
-            (_lastProgressAt, _isStalled, _isUnproven) = (now, false, false);
+            OnProgress(now);
             member.FinishedCount++;
             var message = Finish(member, entry);
             if ((slot & SharingWire.SkippedFlag) != 0)
-                Abandon(message, AbandonCause.Skipped);
+                Abandon(message, entry.Position, AbandonCause.Skipped);
             else
                 message.Release();
         }
@@ -238,7 +209,7 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
         {
             entry.IsSent = false;
             if (entry.DeliveryCount >= MaxDeliveries)
-                Abandon(_buffer.Remove(entry), AbandonCause.TooManyDeliveries);
+                Abandon(entry, AbandonCause.TooManyDeliveries);
             else
                 RedeliveredCount++;
         }
@@ -267,25 +238,6 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
         (member.Role, member.Notice) = (role, role == MemberRole.Active ? ProducerFrame.NewGeneration : null);
         if (role == MemberRole.Active)
             _active.Add(member);
-    }
-
-    private void StartAbandoning()
-    {
-        (IsAbandoning, _isUnproven) = (true, true);
-        AbandonAll(AbandonCause.NoMember);
-    }
-
-    private void AbandonAll(AbandonCause cause)
-    {
-        while (_buffer.Oldest is { } entry)
-            Abandon(_buffer.Remove(entry), cause);
-        Rebalance();
-    }
-
-    private void Abandon(SharedFrame frame, AbandonCause cause)
-    {
-        AbandonedCount++;
-        Effects.Abandoned.Add((frame, cause));
     }
 
     private void WakeIfReady(SharedMember member)

@@ -15,6 +15,9 @@ internal sealed record SharingRequest(string Name, string? Key, int Window, int 
 {
     public const int MaxNameBytes = 128;
 
+    /// <summary>Which frames the member understands. Release 0.3 sends no version, which counts as 0, and ignores the byte.</summary>
+    public byte Version { get; init; } = 1;
+
     public static bool IsValidName([NotNullWhen(true)] string? name) =>
         !string.IsNullOrWhiteSpace(name) && Encoding.UTF8.GetByteCount(name) <= MaxNameBytes && !name.Any(char.IsControl)
         && Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(name)) == name; // a lone surrogate cannot be encoded
@@ -40,7 +43,7 @@ internal sealed record SharingRequest(string Name, string? Key, int Window, int 
         var window = (int)reader.ReadUInt32(int.MaxValue);
         var maxMessageBytes = (int)reader.ReadUInt32(int.MaxValue);
         return reader.Require(IsValidName(name) && window > 0 && maxMessageBytes > 0) && CriteriaCodec.TryDecode(reader.Unread, out var criteria)
-            ? new SharingRequest(name, key, window, maxMessageBytes, criteria)
+            ? new SharingRequest(name, key, window, maxMessageBytes, criteria) { Version = reader.Unread.Length > criteria.Encoded.Length ? block[^1] : (byte)0 }
             : null;
     }
 
@@ -54,6 +57,8 @@ internal sealed record SharingRequest(string Name, string? Key, int Window, int 
         writer.WriteCount(Window);
         writer.WriteCount(MaxMessageBytes);
         writer.WriteRaw(Criteria.Encoded.Span);
+        if (Version > 0)
+            writer.WriteRaw([Version]);
         return writer.ToArrayAndDispose();
     }
 }

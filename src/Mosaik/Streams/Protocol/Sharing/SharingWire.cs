@@ -19,6 +19,9 @@ internal enum ProducerFrame : byte
 
     /// <summary>The member gets no messages until the members with another key or filter have left.</summary>
     Waiting = 3,
+
+    /// <summary>The trace context of the next message's writer.</summary>
+    Trace = 16,
 }
 
 /// <summary>The first byte of a frame from a member to a producer. A list of slots follows.</summary>
@@ -40,6 +43,7 @@ internal static class SharingWire
     /// <summary>The kind, the slot and the key's hash.</summary>
     public const int MessageHeaderBytes = 1 + sizeof(uint) + sizeof(ulong);
 
+    public const int MaxTraceBytes = 2048;
     public const int MaxSlotsPerFrame = 1024;
     public const int MaxMemberFrameBytes = 1 + (MaxSlotsPerFrame * sizeof(uint));
     public const uint SkippedFlag = 0x8000_0000;
@@ -58,6 +62,14 @@ internal static class SharingWire
         code == MemberReplaced || code == CloseCode.NotAllowed || code == CloseCode.ProtocolViolation || code == CloseCode.Success;
 
     public static void WriteNotice(IBufferWriter<byte> output, ProducerFrame kind) => output.Write<byte>([0, 0, 0, 1, (byte)kind]);
+
+    public static void WriteTrace(IBufferWriter<byte> output, ReadOnlySpan<byte> trace)
+    {
+        BinaryPrimitives.WriteInt32BigEndian(output.GetSpan(SharedFrame.HeaderLength), 1 + trace.Length);
+        output.Advance(SharedFrame.HeaderLength);
+        output.Write<byte>([(byte)ProducerFrame.Trace]);
+        output.Write(trace);
+    }
 
     public static void WriteMessage(IBufferWriter<byte> output, int slot, ulong key, ReadOnlySpan<byte> payload, int maxBytes)
     {
@@ -82,6 +94,8 @@ internal static class SharingWire
         (kind, slot, key) = (frame.IsEmpty ? default : (ProducerFrame)frame[0], 0, 0);
         if (kind is ProducerFrame.NewGeneration or ProducerFrame.Waiting)
             return frame.Length == 1;
+        if (kind == ProducerFrame.Trace)
+            return frame.Length <= 1 + MaxTraceBytes;
         if (kind == ProducerFrame.Message ? frame.Length < MessageHeaderBytes : kind != ProducerFrame.TooLarge || frame.Length != MessageHeaderBytes + sizeof(uint))
             return false;
         slot = BinaryPrimitives.ReadUInt32LittleEndian(frame[1..]);
