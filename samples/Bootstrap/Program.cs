@@ -40,7 +40,6 @@ command.SetAction(async (given, end) =>
         DhtNodes = Options.ItemsOf(given.GetRequiredValue(Options.Dht)),
         Discovery = new DiscoveryOptions { Tags = [.. tags.Select(SettingText.Read).Select(Tag.From)] },
         Relay = RelayMode.FromSetting(relays),
-        StrictnessLevel = 3,
         LoggerFactory = logging,
     }, end);
 

@@ -41,7 +41,6 @@ command.SetAction(async (given, end) =>
             Peers = given.GetRequiredValue(peers),
             Mdns = given.GetValue(mdns),
             PrometheusEndpoint = given.GetValue(metrics) is { } endPoint ? NetworkOptions.ParseBindAddress(endPoint) : null,
-            StrictnessLevel = 3,
             LoggerFactory = logging,
         },
         end);

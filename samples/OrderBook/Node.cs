@@ -20,7 +20,6 @@ internal abstract class Node(Network network) : IAsyncDisposable
     {
         Reach = Reach.ThisMachine,
         Replicas = 3,
-        StrictnessLevel = 3,
         Name = name,
         Discovery = new() { Tags = [role] },
         LoggerFactory = NullLoggerFactory.Instance, // remove this line to see the nodes' warnings about the crash

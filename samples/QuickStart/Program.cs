@@ -1,6 +1,6 @@
 using Mosaik;
 
-await using var network = await Network.StartAsync("house", NetworkOptions.SafeDefaults with { Reach = Reach.ThisMachine, StrictnessLevel = 3 });
+await using var network = await Network.StartAsync("house", NetworkOptions.SafeDefaults with { Reach = Reach.ThisMachine });
 
 if (args is ["sensor"])
 {

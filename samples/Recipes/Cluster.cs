@@ -18,7 +18,6 @@ internal sealed class Cluster<T>(SimulatedWorld world, Func<Network, T> open)
     {
         Key = "only-for-these-recipes",
         Replicas = 3,
-        StrictnessLevel = 3,
         Allow = Allowances.NoPersistence, // in production, set DataDirectory instead
         LoggerFactory = Microsoft.Extensions.Logging.Abstractions.NullLoggerFactory.Instance, // remove this line to see the warnings
     });

@@ -15,7 +15,7 @@ internal static class Idempotency
 {
     public static WebApplication Build(WebApplicationBuilder builder)
     {
-        builder.AddMosaikCluster("payments", static options => options with { StrictnessLevel = 3 })
+        builder.AddMosaikCluster("payments")
             .UseReadYourWrites().AddTable<Guid, Receipt>("receipts").AddWorkQueue<Receipt>("transfers");
         var app = builder.Build();
         app.MapPost("/payments", PayAsync);

@@ -6,7 +6,6 @@ using Mosaik.Primitives;
 var refusedStart = new RefusedStart(); // until the service has started, an error exits with code 78
 var builder = WebApplication.CreateBuilder(args);
 builder.Configuration.AddCommandLine(args, new Dictionary<string, string> { ["--data"] = "Mosaik:DataDirectory" });
-builder.Configuration["Mosaik:StrictnessLevel"] ??= "3"; // also if the settings file is missing
 builder.AddMosaikCluster(builder.Environment.ApplicationName)
     .UseFormat(DatumFormat.Json(new JsonSerializerOptions { IncludeFields = true, Converters = { new JsonStringEnumConverter() } }))
     .UseReadYourWrites()

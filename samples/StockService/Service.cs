@@ -13,7 +13,7 @@ public static class Service
         var builder = WebApplication.CreateBuilder(args);
         builder.Configuration.AddInMemoryCollection(Local.SettingsOf(replica, builder.Configuration, args));
         builder.Services.AddValidation();
-        builder.AddMosaikCluster("stock-service", static options => options with { StrictnessLevel = 3 })
+        builder.AddMosaikCluster("stock-service")
             .UseFormat(DatumFormat.Postcard) // the commands are a compact postcard union
             .AddGroup("stock", static _ => new Stock())
             .AddProducer<LowStock>();

@@ -94,7 +94,7 @@ public static class MosaikOutboxExtensions
     /// </param>
     /// <param name="options">The options of the job, or null for none. A delay starts at this call.</param>
     /// <exception cref="InvalidOperationException">
-    /// The queue's node does not forward the jobs of this context's database. At strictness level 1, the call also throws while the context
+    /// The queue's node does not forward the jobs of this context's database. The call also throws while the context
     /// has a new entity whose key the database has yet to generate.
     /// </exception>
     public static void Enqueue<T>(this DbContext context, WorkQueue<T> queue, T value, JobOptions? options = null) =>

@@ -45,8 +45,8 @@ public static class MosaikServiceCollectionExtensions
     /// and its options are read from the <c>Mosaik:Networks:key</c> configuration section.
     /// </summary>
     /// <remarks>
-    /// Beside <c>AddMosaikCluster</c>, the node warns about the settings that the safe defaults require, such as its own <c>Key</c> and
-    /// <c>Replicas</c>. At strictness level 1, the node enforces the safe defaults, but keeps postcard as its default format.
+    /// Beside <c>AddMosaikCluster</c>, the node needs the settings that the safe defaults require, such as its own <c>Key</c> and
+    /// <c>Replicas</c>. It keeps postcard as its default format.
     /// </remarks>
     /// <param name="services">The service collection.</param>
     /// <param name="key">The service key that identifies this node in the process.</param>

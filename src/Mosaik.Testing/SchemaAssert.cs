@@ -132,12 +132,10 @@ public static class SchemaAssert
 
         foreach (var change in ReleaseCheck.FindChanges(store.Layout, old.Layout, old.Indexes.Where(static index => index.IsUnique)))
         {
-            // Only a database can search its rows for proof, and only its tables have a slash in their names.
-            var outcome = change.IsProvable && store.Name.Contains('/', StringComparison.Ordinal) ? "stop" : "warn, or stop with StrictnessLevel 2,";
             if (change.Kind == JsonChangeKind.OrphanedIndex)
-                problems.Add($"The rollout would {outcome} at the {store.Name}. {change.Reason}. Then delete the index from the file.");
+                problems.Add($"The rollout would stop at the {store.Name}. {change.Reason}. Then delete the index from the file.");
             else
-                (change.NeedsValue ? steps : problems).Add($"The rollout would {outcome} at the {store.Name} if stored values are affected. {change.Reason}.");
+                (change.NeedsValue ? steps : problems).Add($"The rollout would stop at the {store.Name} if stored values are affected. {change.Reason}.");
         }
 
         var layout = store.Layout is null || old.Layout is null ? store.Layout ?? old.Layout : new LayoutRecord(store.Layout).Merge(old.Layout).Layout;

@@ -108,8 +108,6 @@ public sealed class TestCluster : ITestCluster
             Host = options.Host,
             Format = options.Format,
             IsFormatChosen = options.IsFormatChosen,
-            StrictnessLevel = options.StrictnessLevel,
-            IsStrictnessChosen = options.IsStrictnessChosen,
             Allow = options.Allow,
             MemoryQuota = options.MemoryQuota,
             DiskQuota = options.DiskQuota,

@@ -32,19 +32,11 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
     };
 
     /// <summary>
-    /// Returns a finding (an item of the node's health report) for each advisable setting that cannot be required. A strictness level is an
-    /// opt-in, and the cluster id exists only after the cluster has been bootstrapped (<c>Anchor</c> is set).
+    /// Returns a finding (an item of the node's health report) for each advisable setting that cannot be required. The cluster id exists only
+    /// after the cluster has been bootstrapped (<c>Anchor</c> is set).
     /// </summary>
-    public static IEnumerable<Finding> FindMissingSettings(Network node, string section, bool hasStrictnessLevel)
+    public static IEnumerable<Finding> FindMissingSettings(Network node, string section)
     {
-        if (!hasStrictnessLevel)
-        {
-            yield return new Finding(
-                "strictness-unset", FindingLevel.Notice, $"{section}:StrictnessLevel is not set.", "Without a level, Mosaik only warns about suspected mistakes.",
-                "A release that renames a stored property is admitted, and reads that property as empty.",
-                $"Set StrictnessLevel to {NetworkOptions.HighestStrictnessLevel} once you no longer need to roll back to an older Mosaik, or to 0 to keep only the warnings.");
-        }
-
         if (node.Groups.Context is not { ClusterId: null, Definitions.Anchor: not null } context)
             yield break;
         yield return new Finding(
@@ -76,28 +68,6 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
                 PrepareGroup = CheckGroup,
             },
         };
-    }
-
-    /// <summary>Reports each unmet requirement once instead of throwing, and returns options that also report those of later groups.</summary>
-    public NetworkOptions Report(bool hasDurableGroups, Action<string> warn)
-    {
-        var reported = (int)options.Allow;
-        ReportNewProblems(hasDurableGroups);
-        return options with { Policy = options.Policy with { PrepareGroup = OnGroup } };
-
-        GroupOptions OnGroup(GroupOptions group, IStateSync? _)
-        {
-            ReportNewProblems(!IsVolatile(group.Name), GetExemptions(group));
-            return group;
-        }
-
-        void ReportNewProblems(bool isDurable, Allowances exemptions = Allowances.None)
-        {
-            var problems = FindProblems(isDurable).Where(problem => !exemptions.HasFlag(problem.Allowance)).ToList();
-            var known = (Allowances)Interlocked.Or(ref reported, problems.Aggregate(0, static (all, problem) => all | (int)problem.Allowance));
-            if (problems.FindAll(problem => !known.HasFlag(problem.Allowance)) is [_, ..] added)
-                warn(string.Join(' ', added.Select(problem => $"{_prefix}{problem.Text}. [{problem.Allowance}]")));
-        }
     }
 
     /// <summary>The application can open groups at any time, so each group is checked when the node joins it.</summary>

@@ -340,7 +340,7 @@ public sealed partial class Network
         _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold)); // findings are self-diagnosed health problems
         _ = Local.Findings.Register(Groups.Context.Cluster.GetFindings);
         if (_options.ProductionSection is { } section)
-            _ = Local.Findings.Register(() => ClusterRequirements.FindMissingSettings(this, section, _options.IsStrictnessChosen));
+            _ = Local.Findings.Register(() => ClusterRequirements.FindMissingSettings(this, section));
         var reportsHealth = _options.ReportsHealth || _options.PrometheusEndpoint is not null;
         AddIsolationReporter(reportsHealth);
         var healthExchange = reportsHealth ? new HealthExchange(Local) : null;

@@ -222,7 +222,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         options = options with
         {
             Key = options.Key ?? rendezvous?.UserKey,
-            Policy = options.Policy with { StrictnessLevel = options.StrictnessLevel, AllowsSharedValues = options.Allow.HasFlag(Allowances.SharedValues) },
+            Policy = options.Policy with { AllowsSharedValues = options.Allow.HasFlag(Allowances.SharedValues) },
             LoggerFactory = options.LoggerFactory ?? (options is { Reach: Reach.Configured, HasSafeDefaults: false } ? null : StandardErrorLogger.Instance),
         };
         var metrics = options.PrometheusEndpoint is { } endPoint

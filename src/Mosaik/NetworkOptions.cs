@@ -392,7 +392,6 @@ public sealed partial record NetworkOptions
         if (ClusterId is not null && !Guid.TryParse(ClusterId, out _))
             throw CreateOptionException(nameof(ClusterId), "must be the UUID that 'mosaik status' shows, or null for the first deployment");
 
-        ValidateStrictnessLevel();
         ValidateMdnsAndDht();
         ThrowIfNull(TimeProvider, nameof(TimeProvider));
         ThrowIfNull(Scheduler, nameof(Scheduler));

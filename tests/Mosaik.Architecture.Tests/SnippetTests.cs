@@ -11,7 +11,7 @@ namespace Mosaik.Architecture.Tests;
 /// Mosaik's analyzer must report nothing in them.
 /// </summary>
 [Slow]
-public sealed partial class SnippetTests
+public sealed class SnippetTests
 {
     public static TheoryData<string> Documents
     {
@@ -45,29 +45,6 @@ public sealed partial class SnippetTests
         }
     }
 
-    /// <summary>Readers copy these programs, so none of them may lack the protection that the templates have.</summary>
-    [Fact]
-    public void Every_hosted_example_and_every_sample_sets_the_level_of_the_templates()
-    {
-        var level = StrictnessSetting().Match(File.ReadAllText(Repository.PathOf("src", "Mosaik.Templates", "templates", "mosaik-node", "Program.cs"))).Groups["level"].Value;
-        Assert.NotEmpty(level);
-        SourceText.AssertNone(
-            from document in SourceText.Files
-            where document is "README.md" || (document.StartsWith("docs/", StringComparison.Ordinal) && document.EndsWith(".md", StringComparison.Ordinal))
-            where !File.ReadLines(Repository.PathOf(document)).First().StartsWith("# Tutorial:", StringComparison.Ordinal) // the shop has the template's settings
-            from snippet in Snippets(Repository.PathOf(document))
-            where (snippet.Code.Contains("AddMosaikCluster(", StringComparison.Ordinal) || StrictnessSetting().IsMatch(snippet.Code)) && !SetsLevel(snippet.Code)
-            select $"{document}:{snippet.Line}");
-        SourceText.AssertNone(
-            from file in SourceText.Files
-            where file.Split('/') is ["samples", _, _, ..] && Path.GetExtension(file) is ".cs"
-            group file by file.Split('/')[1] into sample
-            where !sample.Any(file => SetsLevel(File.ReadAllText(Repository.PathOf(file))))
-            select sample.Key);
-
-        bool SetsLevel(string text) => StrictnessSetting().Match(text).Groups["level"].Value == level;
-    }
-
     [Fact]
     public async Task An_invalid_snippet_fails_to_compile() => Assert.NotEmpty(await CompileAndAnalyzeAsync("Mosaik.Network.NoSuchMember();"));
 
@@ -96,7 +73,4 @@ public sealed partial class SnippetTests
     // AD0001 is an exception in an analyzer.
     private static string[] Describe(IEnumerable<Diagnostic> diagnostics) =>
         [.. diagnostics.Where(d => d.Severity == DiagnosticSeverity.Error || d.Descriptor.Category == "Mosaik" || d.Id == "AD0001").Select(d => d.ToString())];
-
-    [GeneratedRegex(@"StrictnessLevel( = |""\] \?\?= "")(?<level>\d+)", RegexOptions.ExplicitCapture)]
-    private static partial Regex StrictnessSetting();
 }

@@ -19,7 +19,7 @@ internal static class SoakReplica
 
     public static async Task RunAsync(HostApplicationBuilder builder)
     {
-        builder.AddMosaikCluster("soak", static options => options with { StrictnessLevel = 3 })
+        builder.AddMosaikCluster("soak")
             .UseReadYourWritesInWorkers()
             .AddDatabase<Store>("main", static options => options with { WriteTimeout = Patience })
             .AddWorkQueue<string>("mail", static options => options with { WriteTimeout = Patience })

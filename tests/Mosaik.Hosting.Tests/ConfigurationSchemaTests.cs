@@ -88,7 +88,7 @@ public sealed partial class ConfigurationSchemaTests
 
     [Theory]
     [InlineData("Peer", "\"dns:shop-nodes:7001\""), InlineData("Replicas", "0"), InlineData("Replicas", "\"three\""), InlineData("Replicas", "2.5")]
-    [InlineData("Mdns", "\"perhaps\""), InlineData("Mdns", "2"), InlineData("Reach", "\"Everywhere\""), InlineData("StrictnessLevel", "99"), InlineData("Format", "\"Xml\"")]
+    [InlineData("Mdns", "\"perhaps\""), InlineData("Mdns", "2"), InlineData("Reach", "\"Everywhere\""), InlineData("Format", "\"Xml\"")]
     [InlineData("Listen", "7001"), InlineData("Listen", "[\"7001\"]"), InlineData("Listen", "\"localhost:7001\""), InlineData("Peers", "[{\"Host\":\"a\"}]")]
     [InlineData("ShutdownTimeout", "\"soon\""), InlineData("ShutdownTimeout", "\"2 months\""), InlineData("ShutdownTimeout", "-1"), InlineData("MemoryQuota", "50")]
     [InlineData("ShutdownTimeout", "\"00:30\""), InlineData("Locks:QuorumHoldTime", "\"10:00\"")]

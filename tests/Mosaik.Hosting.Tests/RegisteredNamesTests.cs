@@ -13,71 +13,49 @@ public sealed class RegisteredNamesTests : ClusterHosts
 
     private string NamesPath => Path.Combine(Root.FullName, "data", "names");
 
+    // Release 0.3 could start a renamed table empty, and recorded the two names.
     [Theory, InlineData(false), InlineData(true)]
-    public async Task A_rename_is_reported_and_can_be_rolled_back(bool isInDatabase)
+    public async Task An_earlier_rename_stays_a_notice_until_the_earlier_name_is_registered_again(bool isInDatabase)
     {
-        await RunAsync(isInDatabase, level: 0, ["stock"], WriteAsync);
+        await RunAsync(isInDatabase, ["stock"], WriteAsync);
         Assert.Equal(isInDatabase ? StoredDatabase : StoredTable, await File.ReadAllTextAsync(NamesPath));
-        await RunAsync(isInDatabase, level: 0, ["inventory"], async (host, table) =>
+        await RunAsync(isInDatabase, ["inventory", "stock"], WriteAsync);
+        await RunAsync(isInDatabase, ["inventory"], WriteAsync);
+        await File.WriteAllTextAsync(Path.Combine(Root.FullName, "data", "replaced-names"), isInDatabase ? "table main inventory stock\n" : "name inventory stock\n");
+        for (var start = 0; start < 2; start++)
         {
-            Assert.Equal(FindingLevel.Degraded, Assert.Single(FindUnopenedData(host)).Level);
-            await Log.UntilAsync(isInDatabase ? "no longer declares the table 'stock'" : "no longer registers \"stock\"");
-            await table.SetAsync("pear", 1);
-        });
-        await RunAsync(isInDatabase, level: 1, ["stock"], AssertIntactAsync);
-    }
-
-    [Theory, InlineData(false), InlineData(true)]
-    public async Task A_reported_rename_stays_a_notice_until_the_earlier_name_is_registered_again(bool isInDatabase)
-    {
-        await RunAsync(isInDatabase, level: 0, ["stock"], WriteAsync);
-        await RunAsync(isInDatabase, level: 0, ["inventory"], WriteAsync);
-        Assert.Equal(
-            isInDatabase ? "table main inventory stock\n" : "name inventory stock\n", await File.ReadAllTextAsync(Path.Combine(Root.FullName, "data", "replaced-names")));
-        for (var level = 0; level <= 1; level++)
-        {
-            await RunAsync(isInDatabase, level, ["inventory"], static async (host, table) =>
+            await RunAsync(isInDatabase, ["inventory"], static async (host, table) =>
             {
                 Assert.Equal(3, (await table.GetAsync("apple"))?.Value);
                 Assert.Equal(FindingLevel.Notice, Assert.Single(FindUnopenedData(host)).Level);
             });
         }
 
-        await RunAsync(isInDatabase, level: 1, ["inventory", "stock"], AssertIntactAsync);
+        await RunAsync(isInDatabase, ["inventory", "stock"], AssertIntactAsync);
     }
 
     [Theory, InlineData(false), InlineData(true)]
-    public async Task Every_dropped_name_is_remembered(bool isInDatabase)
+    public async Task A_rename_is_refused_also_after_a_restart(bool isInDatabase)
     {
-        await RunAsync(isInDatabase, level: 0, ["stock", "users"], WriteAsync);
-        await RunAsync(isInDatabase, level: 0, ["users", "stock"], WriteAsync);
-        await RunAsync(isInDatabase, level: 0, ["inventory"], WriteAsync);
-        var lines = await File.ReadAllLinesAsync(Path.Combine(Root.FullName, "data", "replaced-names"));
-        Assert.Equal(["stock", "users"], lines.Select(static line => line.Split(' ')[^1]));
-    }
-
-    [Theory, InlineData(false), InlineData(true)]
-    public async Task The_strictness_level_refuses_a_rename_also_after_a_restart(bool isInDatabase)
-    {
-        await RunAsync(isInDatabase, level: 1, ["stock"], WriteAsync);
+        await RunAsync(isInDatabase, ["stock"], WriteAsync);
         for (var start = 0; start < 2; start++)
         {
-            using var host = await StartAsync(isInDatabase, level: 1, ["inventory"]);
+            using var host = await StartAsync(isInDatabase, ["inventory"]);
             await UntilAsync(() => $"{Get<Network>(host).CheckReadiness()}".Contains("this release", StringComparison.Ordinal));
             Assert.False(Get<Network>(host).CheckReadiness().IsReady);
             await host.StopAsync();
         }
 
-        await RunAsync(isInDatabase, level: 1, ["stock"], AssertIntactAsync);
+        await RunAsync(isInDatabase, ["stock"], AssertIntactAsync);
     }
 
     [Theory, InlineData(false), InlineData(true)]
     public async Task Only_a_release_that_both_drops_a_written_name_and_adds_a_name_is_suspected(bool isInDatabase)
     {
-        await RunAsync(isInDatabase, level: 1, ["stock", "unwritten"], WriteAsync);
+        await RunAsync(isInDatabase, ["stock", "unwritten"], WriteAsync);
         foreach (var names in (string[][])[["stock", "unwritten"], ["stock", "prices"], ["prices"], ["prices", "orders"]])
         {
-            await RunAsync(isInDatabase, level: 1, names, static (host, _) =>
+            await RunAsync(isInDatabase, names, static (host, _) =>
             {
                 Assert.Empty(FindUnopenedData(host));
                 return Task.CompletedTask;
@@ -88,10 +66,10 @@ public sealed class RegisteredNamesTests : ClusterHosts
     [Theory, InlineData(false), InlineData(true)]
     public async Task A_migration_or_an_allowed_empty_start_is_accepted(bool migrates)
     {
-        await RunAsync(isInDatabase: false, level: 1, ["stock"], WriteAsync);
+        await RunAsync(isInDatabase: false, ["stock"], WriteAsync);
         var migration = migrates ? TableMigration.From<string, int, KeyValuePair<string, int>>("stock", static row => [new(row.Key, row.Value)]) : null;
         using var host = await StartAsync(
-            level: 1, builder => builder.AddTable<string, int>("inventory", options => options with { Migration = migration, AllowEmptyStart = !migrates }));
+            builder => builder.AddTable<string, int>("inventory", options => options with { Migration = migration, AllowEmptyStart = !migrates }));
         await UntilAsync(() => File.ReadAllText(NamesPath) == "name inventory\n" && Get<Table<string, int>>(host).When.Online().IsMet);
         Assert.Equal(migrates ? 1 : 0, Get<Table<string, int>>(host).Count);
         Assert.Empty(FindUnopenedData(host));
@@ -117,9 +95,9 @@ public sealed class RegisteredNamesTests : ClusterHosts
     }
 
     // Runs a release until it has stored its names, and passes its first table to the action.
-    private async Task RunAsync(bool isInDatabase, int level, string[] names, Func<IHost, Table<string, int>, Task> act)
+    private async Task RunAsync(bool isInDatabase, string[] names, Func<IHost, Table<string, int>, Task> act)
     {
-        using var host = await StartAsync(isInDatabase, level, names);
+        using var host = await StartAsync(isInDatabase, names);
         var lines = isInDatabase ? names.Select(static name => $"table main {name}").Append("name main") : names.Select(static name => $"name {name}");
         await UntilAsync(() => File.Exists(NamesPath) && File.ReadAllLines(NamesPath).ToHashSet(StringComparer.Ordinal).SetEquals(lines)
             && Get<Network>(host).CheckReadiness().IsReady);
@@ -129,7 +107,7 @@ public sealed class RegisteredNamesTests : ClusterHosts
         await host.StopAsync();
     }
 
-    private Task<IHost> StartAsync(bool isInDatabase, int level, string[] names) => StartAsync(level, builder =>
+    private Task<IHost> StartAsync(bool isInDatabase, string[] names) => StartAsync(builder =>
     {
         builder.Services.AddSingleton(names);
         if (isInDatabase)
@@ -138,9 +116,9 @@ public sealed class RegisteredNamesTests : ClusterHosts
             Array.ForEach(names, name => builder.AddTable<string, int>(name));
     });
 
-    private Task<IHost> StartAsync(int level, Action<MosaikBuilder> add) => StartAsync(
+    private Task<IHost> StartAsync(Action<MosaikBuilder> add) => StartAsync(
         "Production", builder => add(AddShop(builder)),
-        "Key=a key that only tests have", "Listen=127.0.0.1:0", "PortMapping=false", "Replicas=1", "DataDirectory=data", "Allow=TemporaryDirectory", $"StrictnessLevel={level}");
+        "Key=a key that only tests have", "Listen=127.0.0.1:0", "PortMapping=false", "Replicas=1", "DataDirectory=data", "Allow=TemporaryDirectory");
 
     public sealed class Shop(DatabaseSchema schema, string[] names) : Database(schema)
     {

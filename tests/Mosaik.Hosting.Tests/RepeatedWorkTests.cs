@@ -58,7 +58,6 @@ public sealed class RepeatedWorkTests : ClusterHosts
         var cluster = new TestCluster { RepeatsWork = true };
         var host = await StartAsync("Testing", builder =>
         {
-            builder.Configuration["Mosaik:StrictnessLevel"] = "2";
             AddShop(builder).UseReadYourWritesInWorkers().AddDatabase<Ledger>("ledger").AddWorkQueue<int>("entries").AddWorker<Bookkeeper>();
             cluster.AddReplica(builder.Services);
         });

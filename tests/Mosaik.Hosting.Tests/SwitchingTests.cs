@@ -39,14 +39,6 @@ public sealed class SwitchingTests : ClusterHosts
         await BusyMachine.UntilAsync(() => Get<Network>(host).Local.Findings.GetFindings().Any(static finding => finding.Code == "cluster-id-missing"));
     }
 
-    [Theory]
-    [InlineData("Name=web", true), InlineData("StrictnessLevel=0", false)]
-    public async Task A_cluster_reports_a_missing_strictness_level(string setting, bool isReported)
-    {
-        using var host = await StartReleaseAsync(isCluster: true, static _ => { }, setting);
-        Assert.Equal(isReported, Get<Network>(host).Local.Findings.GetFindings().Any(static finding => finding.Code == "strictness-unset"));
-    }
-
     [Theory, Slow]
     [InlineData("Name=next"), InlineData("Format=Postcard")]
     public async Task Tables_queues_and_protection_keys_are_kept_with_either_format(string setting)

@@ -31,7 +31,7 @@ tests:
     input_series:
       - series: mosaik_health_findings{network="n", instance="a", code="schema-changed", level="notice"}
         values: 0 1 1 0
-      - series: mosaik_health_findings{network="n", instance="a", code="strictness-unset", level="notice"}
+      - series: mosaik_health_findings{network="n", instance="a", code="cluster-id-missing", level="notice"}
         values: 1+0x3
     promql_expr_test:
       - { expr: *firing, eval_time: 0m, exp_samples: [] }

@@ -29,7 +29,7 @@ internal sealed class ContextOutbox
     {
         (_db, _store, _forwarder, _events) = (db, store, forwarder, db.GetInfrastructure().GetService<ContextEvents>());
         _internals = new(db);
-        Jobs = new(db, _internals, logger, store.RefusesSuspicions);
+        Jobs = new(db, _internals, logger);
         TemporaryKeys = new(db, _internals);
 
         // Unlike an interceptor, these events report concurrency conflicts, and run after all of the application's interceptors.

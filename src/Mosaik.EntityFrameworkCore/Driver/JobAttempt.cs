@@ -22,7 +22,7 @@ internal enum RetryDecision
 {
     Save,
 
-    /// <summary>Only the application knows whether the job should run. The save includes the job and warns, or throws at strictness level 1.</summary>
+    /// <summary>Only the application knows whether the job should run, so the save throws.</summary>
     Unknown,
 
     /// <summary>An execution strategy repeats the code that has enqueued the job.</summary>

@@ -13,12 +13,4 @@ internal static partial class OutboxLog
         "{Context} has discarded {Count} jobs, because the transaction in which they were enqueued was rolled back. If the jobs should run, "
         + "call Enqueue again.")]
     public static partial void AbandonedJobsDiscarded(ILogger logger, string context, int count);
-
-    [LoggerMessage(9158, LogLevel.Warning,
-        "A job for the work queue {Queue} was serialized before the database generated the key of a new {Entity}, so the job cannot contain "
-        + "that key. Call SaveChanges before Enqueue, and run both in TransactAsync.")]
-    public static partial void KeyNotGenerated(ILogger logger, string queue, string entity);
-
-    [LoggerMessage(9160, LogLevel.Warning, "{Context} may have outbox jobs that do not match its data. {Problem} {Outcome}")]
-    public static partial void JobsInDoubt(ILogger logger, string context, string problem, string outcome);
 }

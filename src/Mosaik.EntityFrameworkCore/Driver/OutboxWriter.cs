@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Data.Common;
 using System.Runtime.CompilerServices;
 using Microsoft.EntityFrameworkCore;
@@ -16,7 +15,6 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder Forwarder, ILogger Logger)> outbox) : ISaveChangesInterceptor, IDbTransactionInterceptor
 {
     private readonly ConditionalWeakTable<DbContext, ContextOutbox> _contexts = [];
-    private readonly ConcurrentDictionary<(string Queue, Type Type), bool> _reportedPayloads = [];
 
     // A committed transaction is still the current transaction while the application's interceptors run.
     private readonly ConditionalWeakTable<IDbContextTransaction, object?> _committed = [];
@@ -38,15 +36,9 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
             _contexts.Add(db, context = new(db, store, forwarder, logger, onReleased: () => _contexts.Remove(db)));
         if (value is not null && context.TemporaryKeys.FindEntityType() is { } entity)
         {
-            if (store.RefusesSuspicions)
-            {
-                throw new InvalidOperationException(
-                    $"The job cannot contain the key of the new {entity}, because the database has not yet generated that key. Call SaveChanges "
-                    + "before Enqueue, and run both in TransactAsync.");
-            }
-
-            if (_reportedPayloads.TryAdd((queue.Name, value.GetType()), value: true))
-                OutboxLog.KeyNotGenerated(logger, queue.Name, entity);
+            throw new InvalidOperationException(
+                $"The job cannot contain the key of the new {entity}, because the database has not yet generated that key. Call SaveChanges "
+                + "before Enqueue, and run both in TransactAsync.");
         }
 
         context.RequireSubscription(queue);

@@ -10,9 +10,9 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 /// <summary>
 /// Relates the unsaved jobs of one context to its transactions. A job is an added entity, so <c>HasChanges</c>, <c>SaveChanges</c> and
 /// detaching treat it like the application's own entities. This class departs from that rule only where a transaction or an equal job shows
-/// what a job belongs to, and otherwise warns or throws. It does no I/O, but returns the rows that <see cref="ContextOutbox"/> must insert.
+/// what a job belongs to, and otherwise throws. It does no I/O, but returns the rows that <see cref="ContextOutbox"/> must insert.
 /// </summary>
-internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILogger logger, bool refusesSuspicions)
+internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILogger logger)
 {
     // Change detection scans all entities, so detecting for each job of a large batch would take quadratic time.
     private const int MaxChangeDetections = 16;
@@ -27,11 +27,7 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
 
     private const string UnsavedJobsInScope = "The TransactionScope has unsaved outbox jobs, which its commit cannot include. Call SaveChanges after Enqueue.";
 
-    private const string SaveOutcome = "The jobs are saved, unless Enqueue has replaced them with equal jobs.";
-    private const string CommitOutcome = "The transaction commits without the jobs.";
-
     private readonly List<JobAttempt> _attempts = [];
-    private readonly HashSet<string> _reportedProblems = new(StringComparer.Ordinal);
     private TransactionState _state = new(null);
     private JobAttempt? _openAttempt;
     private ScopeGuard? _scope;
@@ -87,10 +83,10 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
             let hasCaughtUp = _state.JobCounts.GetValueOrDefault(jobs.Key) >= attempt.TransactionJobCounts.GetValueOrDefault(jobs.Key)
             select (Jobs: jobs, Decision: attempt.Decide(strategy, transaction, hasCaughtUp))).ToList();
         if (decisions.Exists(static item => item.Decision == RetryDecision.Unknown))
-            Suspect(LeftOverJobs, SaveOutcome);
+            throw new InvalidOperationException(LeftOverJobs);
         foreach (var (jobs, decision) in decisions)
         {
-            if (decision is RetryDecision.Save or RetryDecision.Unknown)
+            if (decision == RetryDecision.Save)
                 _isRetrying = true;
             else
                 Detach(jobs);
@@ -141,10 +137,7 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
     public List<JobAttempt> OnCommitting()
     {
         var required = FindRequired(GetTransaction());
-        var canInsert = CanInsert(required);
-        if (_state.ClearedJobs.Count > 0 || _state.IsInDoubt || !canInsert)
-            Suspect(UnsavedJobs, CommitOutcome);
-        return canInsert ? required : [];
+        return _state.ClearedJobs.Count > 0 || _state.IsInDoubt || !CanInsert(required) ? throw new InvalidOperationException(UnsavedJobs) : required;
     }
 
     public void OnCommitted()
@@ -206,14 +199,6 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
     private bool CanInsert(List<JobAttempt> attempts) =>
         attempts is [] || (attempts.TrueForAll(static attempt => attempt is { IsStandalone: true, HasFailed: false }) && !HasUnsavedChanges());
 
-    private void Suspect(string problem, string outcome)
-    {
-        if (refusesSuspicions)
-            throw new InvalidOperationException(problem);
-        if (_reportedProblems.Add(problem))
-            OutboxLog.JobsInDoubt(logger, db.GetType().Name, problem, outcome);
-    }
-
     private List<JobAttempt> FindRequired(object? transaction)
     {
         if (!_isReleased) // a pooled context may already serve another request
@@ -221,15 +206,8 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
         return _attempts.FindAll(attempt => attempt.Transaction == transaction && attempt.IsRequired);
     }
 
-    private string? FindProblem(ScopeGuard scope)
-    {
-        if (FindRequired(scope).Count == 0 && (_state.Transaction != scope || _state.ClearedJobs.Count == 0))
-            return null;
-        if (refusesSuspicions)
-            return UnsavedJobsInScope;
-        Suspect(UnsavedJobsInScope, CommitOutcome);
-        return null;
-    }
+    private string? FindProblem(ScopeGuard scope) =>
+        FindRequired(scope).Count == 0 && (_state.Transaction != scope || _state.ClearedJobs.Count == 0) ? null : UnsavedJobsInScope;
 
     // Outside an execution strategy, the application's own retry cannot be told from a second, equal job.
     private void RemoveEarlierCopy(TrackedJob job, object? transaction)
@@ -237,10 +215,8 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
         foreach (var attempt in _attempts.Where(attempt => attempt.IsLeftOver && attempt.MayBeRepeatedIn(transaction)))
         {
             var isCertain = attempt.IsRepeatedBy(ExecutionStrategy.Current) || attempt is { IsRolledBack: true, EndsWithTransaction: true };
-            if ((isCertain || !refusesSuspicions) && attempt.Jobs.Find(job.HasSamePayload) is { } copy) // otherwise the save throws
+            if (isCertain && attempt.Jobs.Find(job.HasSamePayload) is { } copy) // otherwise the save throws
             {
-                if (!isCertain)
-                    Suspect(LeftOverJobs, SaveOutcome);
                 copy.Entry.State = EntityState.Detached;
                 attempt.Jobs.Remove(copy);
                 return;

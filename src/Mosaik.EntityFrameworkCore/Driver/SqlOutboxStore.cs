@@ -80,9 +80,6 @@ internal sealed partial class SqlOutboxStore(IServiceProvider provider, Type con
         return location == Inspect(ResolveContext(scope)); // the cached location may be missing or outdated
     }
 
-    /// <summary>Whether a suspected mistake throws. The level is that of the queue's node, so a context without jobs needs no node.</summary>
-    public bool RefusesSuspicions => groupsContext.Policy.EnforcesLevel1;
-
     /// <summary>Throws if the context cannot be resolved, or if its model has no outbox.</summary>
     public async Task ValidateAsync() => await RunInScopeAsync(db => Task.FromResult(Inspect(db))).ConfigureAwait(false);
 

@@ -34,11 +34,6 @@ internal static partial class HostingLog
         "The setting {Section}:Network differs from the network name in the code and overrides it", EventName = "OtherNetwork")]
     public static partial void NetworkNameOverridden(ILogger logger, string section);
 
-    [LoggerMessage(7060, LogLevel.Warning,
-        "The node {Section} was added with AddKeyedMosaik, so the safe defaults of AddMosaikCluster do not apply to it. {Problems} To accept a "
-        + "risk deliberately, add the name in brackets to that node's Allow setting")]
-    public static partial void UnsafeKeyedNode(ILogger logger, string section, string problems);
-
     [LoggerMessage(7204, LogLevel.Warning,
         "The node accepts connections from other hosts and has no network key, so anyone who can reach its port can read and change its data. "
         + "Set {Section}:Key to the same random value on all replicas, or listen on a loopback address", EventName = "NoKey")]

@@ -199,8 +199,6 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             OnlineTimeout = TimeSpan.Zero, // startup does not wait for a relay; the health checks report a missing one
             Reach = settings.Reach,
             Allow = settings.Allow,
-            StrictnessLevel = settings.StrictnessLevel ?? DefaultNode?.GetConfiguredOptions().StrictnessLevel ?? 0,
-            IsStrictnessChosen = settings.StrictnessLevel is not null || DefaultNode?.GetConfiguredOptions().IsStrictnessChosen == true,
             Mdns = settings.Mdns,
             DhtNodes = settings.DhtNodes,
             RelayToken = settings.RelayToken,
@@ -244,25 +242,15 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         if (provider.IsDesignTime) // a build tool runs the host
             return DesignTime.Isolate(options);
 
-        // A keyed node never gets the cluster's default format, because a higher level must not change how its data is stored.
-        var isBesideCluster = DefaultNode?.IsCluster == true;
-        var hasSafeDefaults = IsCluster || (isBesideCluster && options.StrictnessLevel >= 1);
+        var hasSafeDefaults = IsCluster || DefaultNode?.IsCluster == true;
         if (provider.TestCluster is { } cluster)
             options = cluster.Isolate(network, options);
         else if (!hasSafeDefaults)
-            return isBesideCluster ? WarnOfMissingSettings(options) : WarnOfOpenNetwork(options);
+            return WarnOfOpenNetwork(options);
         options.Validate();
         Development = provider.IsDevelopment ? new DevelopmentNode(provider, network) : null;
         options = Development?.AddDefaults(options) ?? (SingleNode.IsRequested(options) ? SingleNode.Isolate(options) : options);
         return WarnOfOpenNetwork(hasSafeDefaults ? ClusterPreset.Apply(options, provider, registration) : options);
-    }
-
-    private NetworkOptions WarnOfMissingSettings(NetworkOptions options)
-    {
-        options.Validate();
-
-        // The safe defaults require a key only outside Development.
-        return ClusterPreset.Warn(provider.IsDevelopment ? WarnOfOpenNetwork(options) : options, provider, registration);
     }
 
     private NetworkOptions WarnOfOpenNetwork(NetworkOptions options)

@@ -32,8 +32,6 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
                 + "which to run them. Set the Role to Learner or Voter, or do not register them in this process.");
         }
 
-        foreach (var (schedule, _) in registration.Schedules) // the strictness level is unknown while the host is being built
-            ((WorkQueue<T>)component.Open(provider)).Driver.Schedules.CheckDialect(schedule.Cron);
         var groups = registration.Handlers.Select(static handler => handler.ConsumerGroup).Distinct(StringComparer.Ordinal).ToList();
         if (groups.Count > 0 && registration.WorkerConfigurations.Find(item => !groups.Contains(item.Group)).Group is { } unknownGroup)
             throw new InvalidOperationException($"ConfigureWorker names the consumer group \"{unknownGroup}\", which has no handler in the "

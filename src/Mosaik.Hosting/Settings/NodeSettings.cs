@@ -20,7 +20,7 @@ internal sealed class NodeSettings(SettingsSection section)
         "Relays", "RelayToken", "RelayOnly", "ClusterId", "MemoryQuota", "DiskQuota",
         "Backup", "RestoreFrom", "BackupRetention", "BackupInterval", "BackupKey", "PreviousBackupKey",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
-        "Groups", "Collections", "Locks", "Networks", "Allow", "StrictnessLevel", "PrometheusEndpoint", "QuorumHoldTime", "WaitForPeers",
+        "Groups", "Collections", "Locks", "Networks", "Allow", "PrometheusEndpoint", "QuorumHoldTime", "WaitForPeers",
     ];
 
     /// <summary>
@@ -30,12 +30,6 @@ internal sealed class NodeSettings(SettingsSection section)
 
     /// <summary>Exceptions to the safe defaults of <c>AddMosaikCluster</c>. See docs/guides/hosting.md#safe-defaults.</summary>
     public Allowances Allow { get; } = section.GetList(nameof(Allow), ReadAllowance).Aggregate(Allowances.None, static (all, next) => all | next);
-
-    /// <summary>
-    /// <c>1</c>, <c>2</c> or <c>3</c> makes the node refuse suspected mistakes, about which it otherwise warns. See docs/guides/strictness.md. Default: <c>0</c>,
-    /// or for a keyed node the level of the default node.
-    /// </summary>
-    public int? StrictnessLevel { get; } = section.GetValue(nameof(StrictnessLevel), ReadStrictnessLevel, null);
 
     /// <summary>The node's display name. Default: the host name.</summary>
     public string? Name { get; } = section.GetValue<string?>(nameof(Name), ReadName, null);
@@ -187,6 +181,8 @@ internal sealed class NodeSettings(SettingsSection section)
     /// <exception cref="MosaikConfigurationException">A setting is invalid. The message names the key and the problem.</exception>
     public static NodeSettings Read(SettingsSection section)
     {
+        if (section.GetUnknownKeys(Names).Contains("StrictnessLevel", StringComparer.OrdinalIgnoreCase))
+            throw section.CreateException("StrictnessLevel", "no longer exists, because Mosaik always refuses what level 3 refused. Delete the setting");
         section.RejectUnknownKeys(Names);
         return new NodeSettings(section);
     }
@@ -228,11 +224,6 @@ internal sealed class NodeSettings(SettingsSection section)
 
     private static int? ReadDatagramSize(string text) =>
         int.CreateSaturating(SizeText.Parse(text) ?? throw new FormatException("the value must be a number of bytes, such as 1200"));
-
-    private static int? ReadStrictnessLevel(string text) =>
-        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var level) && level <= NetworkOptions.HighestStrictnessLevel
-            ? level
-            : throw new FormatException($"the value must be a number from 0 to {NetworkOptions.HighestStrictnessLevel} in this version of Mosaik");
 
     private static int? ReadReplicas(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0
         ? count

@@ -50,8 +50,7 @@ public partial class Group<TCommand, TQuery, TResult>
 
     /// <summary>
     /// Returns an exception if some member cannot fully decode the commands, or null if all members can. Such commands must not be
-    /// committed: a member that fails to decode a command stops, and a member that ignores part of a command diverges. For JSON, the
-    /// second case is only a warning below strictness level 3.
+    /// committed: a member that fails to decode a command stops, and a member that ignores part of a command diverges.
     /// </summary>
     private GroupOfflineException<TCommand>? GetUpgradePendingError(ReadOnlySpan<TCommand> commands)
     {

@@ -86,7 +86,6 @@ public interface IStateMachine<TCommand, TQuery, TResult>
     /// <param name="query">The query.</param>
     /// <returns>
     /// The result, which may be a part of the state or a lazy query over it. The caller receives a copy of a mutable result.
-    /// An immutable collection of read-only elements is copied only for a typed state, or with <see cref="NetworkOptions.StrictnessLevel"/> 1.
     /// </returns>
     TResult Query(TQuery query);
 

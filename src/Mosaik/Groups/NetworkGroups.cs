@@ -97,8 +97,8 @@ public sealed partial class NetworkGroups
     /// </summary>
     /// <param name="key">The group's key.</param>
     /// <param name="machineFactory">
-    /// Creates a state machine in its initial state. It is called immediately, and again for a rebuild after a rollback. With
-    /// <see cref="NetworkOptions.StrictnessLevel"/> 1, it is also called before a handwritten snapshot replaces an existing state.
+    /// Creates a state machine in its initial state. It is called immediately, again for a rebuild after a rollback, and
+    /// before a handwritten snapshot replaces an existing state.
     /// </param>
     /// <param name="options">The group's options, or null for the defaults.</param>
     /// <typeparam name="TCommand">The type of the commands that change the state.</typeparam>
@@ -325,7 +325,7 @@ public sealed partial class NetworkGroups
         var isCollectionWithSecret = options is { Collection: not null, Secret: not null };
         return new GroupDefinition(idWithoutSafety, family, options.Safety, GroupDefinition.RemoveCollectionId(GetLabel(adapter, options)))
         {
-            Declaration = Context.Declare(options),
+            AllowsEmptyStart = options.AllowEmptyStart,
             // Detects data that the collection stored before it was given a secret.
             FamilyWithoutSecret = isCollectionWithSecret ? GroupDefinition.GetCollectionFamily(callerKey) : default(UniqueId?),
         };

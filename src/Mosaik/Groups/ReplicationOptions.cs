@@ -59,7 +59,7 @@ public record ReplicationOptions
     /// Whether this node may start a new, empty group when a group with the same name but a different configuration already exists in the
     /// data directory or on a peer. The default is false: the node suspends the group, fails calls to it and reports the difference. The
     /// existing data is never changed. The option also declares that related data, such as that of another tenant or of a name that
-    /// the release has dropped, is not this group's. The node then neither reports that data nor refuses it at the strictness level 1.
+    /// the release has dropped, is not this group's. The node then neither reports that data nor refuses to start beside it.
     /// </summary>
     public bool AllowEmptyStart { get; init; }
 

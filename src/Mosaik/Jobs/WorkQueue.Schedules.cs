@@ -19,7 +19,7 @@ public sealed partial class WorkQueue<T>
     /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>
     /// <returns>A task that completes when a quorum has stored the schedule.</returns>
     /// <exception cref="ArgumentException">
-    /// The expression is invalid or never occurs, or the time zone is a custom zone. Strictness level 1 also rejects an ambiguous expression.
+    /// The expression is invalid, is ambiguous or never occurs, or the time zone is a custom zone.
     /// </exception>
     /// <exception cref="InvalidOperationException">This application declares the name with <c>AddRecurringJob</c>.</exception>
     /// <exception cref="WorkQueueFullException">The queue has no space for the schedule.</exception>
@@ -30,7 +30,6 @@ public sealed partial class WorkQueue<T>
         var schedule = ScheduleDeclaration.Create(name, cron, timeZone, options);
         if (timeZone is not null && !(TimeZoneInfo.TryFindSystemTimeZoneById(timeZone.Id, out var systemZone) && systemZone.HasSameRules(timeZone)))
             throw new ArgumentException("The time zone must be a system time zone, because only its id is stored.", nameof(timeZone));
-        DriverOrThrow.Schedules.CheckDialect(schedule.Cron);
         return DriverOrThrow.Schedules.SetAsync(schedule, PrepareJob(value, AddAmbientHeaders(schedule.JobOptions), span: null), cancellationToken);
     }
 

@@ -18,7 +18,6 @@ public sealed class DatabaseTransaction : IDatabaseReader
     internal DatabaseTransaction(Database database, TransactionAttempt attempt)
     {
         (_database, _attempt, _state) = (database, attempt, DatabaseState.From(attempt.CommittedState));
-        attempt.RefusesUnsavedChanges = true; // the functions of a TableTransaction have always been able to discard a change
     }
 
     /// <inheritdoc/>

@@ -22,7 +22,7 @@ public sealed record TableOptions
 
     /// <summary>
     /// Whether the table may start empty although a standalone table has the same name, or an undeclared table may be this table under an
-    /// earlier name. The default is false: the node refuses the first case, and reports the second unless its strictness level refuses it too.
+    /// earlier name. The default is false: the node refuses both cases.
     /// </summary>
     public bool AllowEmptyStart { get; init; }
 }

@@ -94,7 +94,6 @@ internal static partial class ConfigurationSchema
         var value = key switch
         {
             "Replicas" => Number(Matching("0*[1-9][0-9]*", "a positive number"), "integer", 1, int.MaxValue),
-            "StrictnessLevel" => DescribeLevels(),
             "MaxDatagramSize" => Number(Matching(Size, "a number of bytes"), "integer", 0, long.MaxValue),
             "MemoryQuota" or "DiskQuota" =>
                 Number(Matching($@"{InAnyCase("off")}|{Size}|\+?[0-9.]+\s*%", "a percentage, a size such as 512MiB, or off"), "integer", 1_000_000, long.MaxValue),
@@ -127,12 +126,6 @@ internal static partial class ConfigurationSchema
         var value = Matching(@"(?![0-9]{1,4}\s*(,|$))[0-9A-Fa-fXx.:\[\]]+(%[^,]*)?", "an IP address with a port, such as 0.0.0.0:7001");
         value["not"] = new JsonObject { ["type"] = "integer", ["maximum"] = ushort.MaxValue };
         return WithTypes(value, "number");
-    }
-
-    private static JsonObject DescribeLevels()
-    {
-        var highest = Assert.IsType<int>(typeof(NetworkOptions).GetField("HighestStrictnessLevel", BindingFlags.NonPublic | BindingFlags.Static)?.GetValue(null));
-        return Suggest([.. Enumerable.Range(0, highest + 1)], Matching(FormattableString.Invariant($"0*[0-{highest}]"), "a strictness level"));
     }
 
     private static string DurationUnits() => InAnyCase("ms", "milliseconds?", "s", "secs?", "seconds?", "m", "mins?", "minutes?", "h", "hrs?", "hours?", "d", "days?", "w", "weeks?");

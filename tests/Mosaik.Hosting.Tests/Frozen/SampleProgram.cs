@@ -72,17 +72,14 @@ internal sealed class SampleProgram(string root) : IAsyncDisposable
         "plain" => [StartNodeAsync(Available, new() { DataDirectory = Data, BindAddresses = [IPEndPoint.Parse(Loopback)] })],
         "plain-machine" => [StartNodeAsync(Available, new() { DataDirectory = Data, Reach = Reach.ThisMachine })],
         "plain-replicas" => [StartNodeAsync(Replicated, new() { DataDirectory = Data, Replicas = 1, BindAddresses = [IPEndPoint.Parse(Loopback)] })],
-        "safe-0" => [StartNodeAsync(Safe, NetworkOptions.SafeDefaults with { DataDirectory = Data, Replicas = 1 })],
-#if !FIRST_RELEASE
-        "safe-3" => [StartNodeAsync(Safe, NetworkOptions.SafeDefaults with { DataDirectory = Data, Replicas = 1, StrictnessLevel = 3 })],
-#endif
+        "safe-0" or "safe-3" => [StartNodeAsync(Safe, NetworkOptions.SafeDefaults with { DataDirectory = Data, Replicas = 1 })],
         "safe-machine" => [StartNodeAsync(Safe, NetworkOptions.SafeDefaults with { DataDirectory = Data, Replicas = 1, Reach = Reach.ThisMachine })],
         "hosted" => [StartHostAsync(Available, AddPlain, "DataDirectory=data", $"Listen={Loopback}")],
         "hosted-replicas" => [StartHostAsync(Replicated, AddPlain, "DataDirectory=data", "Replicas=1", $"Listen={Loopback}")],
         "development" => [StartHostAsync(Environments.Development, Safe, AddCluster, nodeKey: null)],
-        "production" => [StartHostAsync(Safe, AddCluster, "DataDirectory=data", "Replicas=1", "StrictnessLevel=3")],
-        "keyed-0" => [StartKeyedAsync(Available, $"Networks:audit:Listen={Loopback}")],
-        "keyed-3" => [StartKeyedAsync(Safe, "Networks:audit:Replicas=1", "StrictnessLevel=3")],
+        "production" => [StartHostAsync(Safe, AddCluster, "DataDirectory=data", "Replicas=1")],
+        "keyed-0" => [StartKeyedAsync(Available, $"Networks:audit:Listen={Loopback}", "Networks:audit:Allow=OpenNetwork,NoQuorum")],
+        "keyed-3" => [StartKeyedAsync(Safe, "Networks:audit:Replicas=1")],
         "cluster" => StartCluster(FindFreeAddresses(3)),
         _ => throw new ArgumentException($"There is no start form \"{form}\". The forms are {string.Join(", ", Forms)}.", nameof(form)),
     };
@@ -105,7 +102,7 @@ internal sealed class SampleProgram(string root) : IAsyncDisposable
     private Task<StoredObjects>[] StartCluster(string[] addresses) =>
     [
         .. addresses.Select((address, i) => StartHostAsync(
-            Safe, AddCluster, $"DataDirectory=data/{i}", "Replicas=3", "StrictnessLevel=3", $"Name=node-{i}", $"Listen={address}",
+            Safe, AddCluster, $"DataDirectory=data/{i}", "Replicas=3", $"Name=node-{i}", $"Listen={address}",
             $"Peers={string.Join(',', addresses.Select(static peer => $"dns:{peer}"))}",
             "Key=the network key of the frozen samples", "BackupKey=the backup key of the frozen samples")),
     ];

@@ -6,7 +6,7 @@ namespace Mosaik.Integrations.Tests.Outbox;
 
 /// <summary>
 /// Runs random sequences of EF Core calls in which each job describes one row. The database is the model: a job must run once if its row
-/// was committed, and never otherwise. If the calls leave the intention unclear, strictness level 1 may refuse a call, and level 0 may warn.
+/// was committed, and never otherwise. If the calls leave the intention unclear, the outbox may refuse a call.
 /// </summary>
 public sealed class OutboxModelTests
 {
@@ -34,31 +34,30 @@ public sealed class OutboxModelTests
         DisposeTransaction,
     }
 
-    [Theory, Slow]
-    [InlineData(0), InlineData(1)]
-    public async Task Exactly_the_jobs_of_committed_rows_run(int level)
+    [Fact, Slow]
+    public async Task Exactly_the_jobs_of_committed_rows_run()
     {
-        await using var shop = await OutboxShop.StartAsync(isPooled: true, strictnessLevel: level);
+        await using var shop = await OutboxShop.StartAsync(isPooled: true);
         List<Sequence> sequences = [];
         for (var seed = 0; seed < Seeds; seed++)
         {
             using var scope = shop.CreateScope();
-            sequences.Add(new(shop, scope.ServiceProvider.GetRequiredService<StoreContext>(), seed, isStrict: level == 1));
+            sequences.Add(new(shop, scope.ServiceProvider.GetRequiredService<StoreContext>(), seed));
             await sequences[seed].RunAsync();
         }
 
         var jobs = GroupBySeed(await shop.DrainAsync());
         var rows = GroupBySeed(await shop.Open().Purchases.Select(static purchase => purchase.Status).ToArrayAsync());
-        Assert.All(sequences.Where(static sequence => !sequence.MayDiffer), sequence => Assert.Equal(rows[sequence.Name], jobs[sequence.Name]));
+        Assert.All(sequences, sequence => Assert.Equal(rows[sequence.Name], jobs[sequence.Name]));
         Assert.InRange(jobs.Count, Seeds / 2, Seeds);
-        Assert.InRange(sequences.Count(sequence => level == 1 ? sequence.WasRefused : sequence.MayDiffer), 1, Seeds / 2);
+        Assert.InRange(sequences.Count(static sequence => sequence.WasRefused), 1, Seeds / 2);
 
         static ILookup<string, string> GroupBySeed(string[] names) =>
             names.Order(StringComparer.Ordinal).ToLookup(static name => name.Split('/')[0], StringComparer.Ordinal);
     }
 
     /// <summary>The calls on one context. A refused call ends the sequence, as it ends a request.</summary>
-    private sealed class Sequence(OutboxShop shop, StoreContext db, int seed, bool isStrict)
+    private sealed class Sequence(OutboxShop shop, StoreContext db, int seed)
     {
         private static readonly Call[] Mix =
             [.. Enum.GetValues<Call>(), Call.AddAndEnqueue, Call.SaveAndEnqueue, Call.Begin, Call.Begin, Call.Savepoint, Call.RollbackToSavepoint, Call.Commit];
@@ -72,14 +71,10 @@ public sealed class OutboxModelTests
 
         public bool WasRefused { get; private set; }
 
-        /// <summary>Whether the outbox has warned about calls whose intention is unclear.</summary>
-        public bool MayDiffer { get; private set; }
-
         public override string ToString() => $"{Name} ({string.Join(", ", _calls)})";
 
         public async Task RunAsync()
         {
-            shop.Log.Warnings.Clear();
             try
             {
                 for (var i = 0; i < StepsPerSeed; i++)
@@ -89,11 +84,10 @@ public sealed class OutboxModelTests
             }
             catch (Exception error) when (error is InvalidOperationException or DbUpdateException)
             {
-                Assert.True(isStrict && _mayRefuse && error.Message.Contains("outbox jobs", StringComparison.Ordinal), $"{this} threw {error}");
+                Assert.True(_mayRefuse && error.Message.Contains("outbox jobs", StringComparison.Ordinal), $"{this} threw {error}");
                 WasRefused = true;
             }
 
-            MayDiffer = _mayRefuse && shop.DoubtCount > 0;
             db.FailsNextSave = db.FailsNextCommit = false;
         }
 
@@ -219,7 +213,7 @@ public sealed class OutboxModelTests
             var (purchase, name) = (Add("new"), CreateName());
             await SaveAsync();
             var (attempts, failsAtCommit, variant) = (0, _random.Next(2) == 0, _random.Next(4));
-            _mayRefuse |= isStrict && variant is (0 or 2); // the retry saves before it has replaced the job
+            _mayRefuse |= variant is (0 or 2); // the retry saves before it has replaced the job
             var earlierCall = _random.Next(2) == 0 ? Call.SaveAndEnqueue : Call.EnqueueAddAndSave;
             await new RetryStrategy(db).ExecuteAsync(async () =>
             {

@@ -28,20 +28,17 @@ internal sealed class OutboxShop : IAsyncDisposable
 
     public IDbContextFactory<StoreContext> Contexts => _host.Services.GetRequiredService<IDbContextFactory<StoreContext>>();
 
-    /// <summary>The number of warnings about jobs that may not match the data.</summary>
-    public int DoubtCount => Log.Warnings.Count(static line => line.Contains("do not match its data", StringComparison.Ordinal));
-
     public WorkQueue<string> Mails { get; private set; } = null!; // set by StartAsync
 
     public static async Task<OutboxShop> StartAsync(
-        Action<DbContextOptionsBuilder>? configure = null, bool isPooled = false, bool retries = false, int strictnessLevel = 0, bool hasFactory = false)
+        Action<DbContextOptionsBuilder>? configure = null, bool isPooled = false, bool retries = false, bool hasFactory = false)
     {
         var shop = new OutboxShop();
         var postgres = Environment.GetEnvironmentVariable("MOSAIK_POSTGRES");
         shop._host = Hosts.Build(services =>
         {
             // The application's interceptors run after the outbox's own.
-            services.AddMosaik("shop", options => Hosts.FastShutdown(options) with { Replicas = 1, StrictnessLevel = strictnessLevel }).AddOutbox<StoreContext>();
+            services.AddMosaik("shop", options => Hosts.FastShutdown(options) with { Replicas = 1 }).AddOutbox<StoreContext>();
             services.AddLogging(logging => logging.AddProvider(shop.Log));
             if (hasFactory)
                 _ = isPooled ? services.AddPooledDbContextFactory<StoreContext>(Configure) : services.AddDbContextFactory<StoreContext>(Configure);

@@ -2,14 +2,14 @@ using Microsoft.EntityFrameworkCore;
 
 namespace Mosaik.Integrations.Tests.Outbox;
 
-/// <summary>The form in which a function owns the transaction. The tests use strictness level 1, under which any doubt would throw.</summary>
+/// <summary>The form in which a function owns the transaction.</summary>
 public sealed class OutboxTransactTests
 {
     [Theory]
     [InlineData(false), InlineData(true)]
     public async Task A_retry_enqueues_only_its_own_jobs_with_generated_keys(bool isPooled)
     {
-        await using var shop = await OutboxShop.StartAsync(isPooled: isPooled, retries: true, strictnessLevel: 1, hasFactory: true);
+        await using var shop = await OutboxShop.StartAsync(isPooled: isPooled, retries: true, hasFactory: true);
         var attempts = 0;
         var id = await shop.Contexts.TransactAsync(async db =>
         {
@@ -28,7 +28,7 @@ public sealed class OutboxTransactTests
     [InlineData(1), InlineData(31), InlineData(32)]
     public async Task A_conflict_repeats_the_function_a_limited_number_of_times(int conflicts)
     {
-        await using var shop = await OutboxShop.StartAsync(strictnessLevel: 1, hasFactory: true);
+        await using var shop = await OutboxShop.StartAsync(hasFactory: true);
         await shop.Contexts.TransactAsync(static async db => await db.AddAsync(new Purchase()));
         var attempts = 0;
         var error = await Record.ExceptionAsync(() => shop.Contexts.TransactAsync(async db =>
@@ -47,7 +47,7 @@ public sealed class OutboxTransactTests
     [InlineData(false), InlineData(true)]
     public async Task A_failed_function_or_commit_is_not_repeated(bool failsAtCommit)
     {
-        await using var shop = await OutboxShop.StartAsync(retries: true, strictnessLevel: 1, hasFactory: true);
+        await using var shop = await OutboxShop.StartAsync(retries: true, hasFactory: true);
         var attempts = 0;
         var error = await Record.ExceptionAsync(() => shop.Contexts.TransactAsync(async db =>
         {
@@ -65,7 +65,7 @@ public sealed class OutboxTransactTests
     [Fact]
     public async Task The_in_memory_provider_runs_the_function_without_a_transaction()
     {
-        await using var shop = await OutboxShop.StartAsync(static options => options.UseInMemoryDatabase("transact"), strictnessLevel: 1, hasFactory: true);
+        await using var shop = await OutboxShop.StartAsync(static options => options.UseInMemoryDatabase("transact"), hasFactory: true);
         await shop.Contexts.TransactAsync(async db => db.Enqueue(shop.Mails, (await db.AddAsync(new Purchase())).Entity.Status));
         Assert.Equal(["new"], await shop.DrainAsync());
     }

@@ -30,11 +30,10 @@ public sealed class OutboxTransactionTests
         Assert.Equal([$"{purchase.Id} is new", $"{purchase.Id} is paid"], await shop.DrainAsync());
     }
 
-    [Theory]
-    [InlineData(0), InlineData(1)]
-    public async Task An_execution_strategy_enqueues_once_wherever_the_job_is_added(int level)
+    [Fact]
+    public async Task An_execution_strategy_enqueues_once_wherever_the_job_is_added()
     {
-        await using var shop = await OutboxShop.StartAsync(retries: true, strictnessLevel: level);
+        await using var shop = await OutboxShop.StartAsync(retries: true);
         var db = shop.Open();
         db.Add(new Purchase { Id = 1 });
         db.Enqueue(shop.Mails, "save");
@@ -59,7 +58,6 @@ public sealed class OutboxTransactionTests
         await db.SaveChangesAsync();
 
         Assert.Equal(["save", "alone", "before", "inside"], await shop.DrainAsync());
-        Assert.Equal(0, shop.DoubtCount);
         Assert.Equal(2, await db.Purchases.CountAsync());
     }
 
@@ -72,16 +70,15 @@ public sealed class OutboxTransactionTests
         db.FailsNextSave = true;
         await Assert.ThrowsAsync<DbUpdateException>(() => db.SaveChangesAsync());
         db.Enqueue(shop.Mails, "42", new() { Type = "alert" });
-        await db.SaveChangesAsync();
-        Assert.Equal(["42", "42"], await shop.DrainAsync());
+        await AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()");
+        Assert.Empty(await shop.DrainAsync());
     }
 
     [Theory]
-    [InlineData(0, "client wins"), InlineData(0, "database wins"), InlineData(0, "repeat"), InlineData(0, "clear")]
-    [InlineData(1, "client wins"), InlineData(1, "database wins"), InlineData(1, "repeat"), InlineData(1, "clear")]
-    public async Task A_job_that_is_tracked_after_a_conflict_is_saved_with_a_warning_or_refused(int level, string resolution)
+    [InlineData("client wins"), InlineData("database wins"), InlineData("repeat"), InlineData("clear")]
+    public async Task A_job_that_is_tracked_after_a_conflict_is_refused(string resolution)
     {
-        await using var shop = await OutboxShop.StartAsync(strictnessLevel: level);
+        await using var shop = await OutboxShop.StartAsync();
         var (db, purchase) = (shop.Open(), new Purchase());
         db.Add(purchase);
         await db.SaveChangesAsync();
@@ -97,17 +94,16 @@ public sealed class OutboxTransactionTests
         if (resolution is "repeat" or "clear")
             db.Enqueue(shop.Mails, purchase.Status = "paid");
 
-        var isRefused = level == 1 && resolution != "clear";
+        var isRefused = resolution != "clear";
         await (isRefused ? AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()") : db.SaveChangesAsync());
         Assert.Equal(isRefused ? [] : ["paid"], await shop.DrainAsync());
-        Assert.Equal(level == 0 && resolution != "clear" ? 1 : 0, shop.DoubtCount);
     }
 
     [Theory]
-    [InlineData(0, false), InlineData(0, true), InlineData(1, false), InlineData(1, true)]
-    public async Task A_job_is_not_silently_saved_with_the_opposite_of_its_change(int level, bool isRolledBack)
+    [InlineData(false), InlineData(true)]
+    public async Task A_job_is_not_silently_saved_with_the_opposite_of_its_change(bool isRolledBack)
     {
-        await using var shop = await OutboxShop.StartAsync(strictnessLevel: level);
+        await using var shop = await OutboxShop.StartAsync();
         var (db, purchase) = (shop.Open(), new Purchase());
         db.Add(purchase);
         await db.SaveChangesAsync();
@@ -120,16 +116,14 @@ public sealed class OutboxTransactionTests
         }
 
         purchase.Status = "failed";
-        await (level == 1 ? AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()") : db.SaveChangesAsync());
-        Assert.Equal(level == 1 ? [] : ["paid"], await shop.DrainAsync());
-        Assert.Equal(1 - level, shop.DoubtCount);
+        await AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()");
+        Assert.Empty(await shop.DrainAsync());
     }
 
-    [Theory]
-    [InlineData(0), InlineData(1)]
-    public async Task A_rollback_discards_the_job_that_its_commit_would_have_saved(int level)
+    [Fact]
+    public async Task A_rollback_discards_the_job_that_its_commit_would_have_saved()
     {
-        await using var shop = await OutboxShop.StartAsync(strictnessLevel: level);
+        await using var shop = await OutboxShop.StartAsync();
         var db = shop.Open();
         await using (await db.Database.BeginTransactionAsync())
         {
@@ -143,30 +137,29 @@ public sealed class OutboxTransactionTests
         Assert.Single(shop.Log.Warnings, static line => line.Contains("has discarded 1 jobs", StringComparison.Ordinal));
     }
 
-    [Theory]
-    [InlineData(0), InlineData(1)]
-    public async Task Changes_and_their_jobs_are_not_committed_separately(int level)
+    [Fact]
+    public async Task Changes_and_their_jobs_are_not_committed_separately()
     {
-        await using var shop = await OutboxShop.StartAsync(strictnessLevel: level);
+        await using var shop = await OutboxShop.StartAsync();
         var db = shop.Open();
         await using (var transaction = await db.Database.BeginTransactionAsync())
         {
             db.Add(new Purchase { Id = 1 });
             db.Enqueue(shop.Mails, "new");
-            await (level == 1 ? AssertRefusedAsync(() => transaction.CommitAsync(), "then call SaveChanges") : transaction.CommitAsync());
+            await AssertRefusedAsync(() => transaction.CommitAsync(), "then call SaveChanges");
         }
 
         Assert.Empty(await shop.DrainAsync());
-        await (level == 1 ? AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()") : db.SaveChangesAsync());
-        Assert.Equal(level == 1 ? [] : ["new"], await shop.DrainAsync());
-        Assert.Equal((1 - level, 1 - level), (await db.Purchases.CountAsync(), shop.DoubtCount));
+        await AssertRefusedAsync(() => db.SaveChangesAsync(), "ChangeTracker.Clear()");
+        Assert.Empty(await shop.DrainAsync());
+        Assert.Empty(db.Purchases);
     }
 
     [Theory]
-    [InlineData(0, false), InlineData(0, true), InlineData(1, false), InlineData(1, true)]
-    public async Task A_batch_skips_the_jobs_of_its_failed_items_by_clearing_the_context(int level, bool hasTransaction)
+    [InlineData(false), InlineData(true)]
+    public async Task A_batch_skips_the_jobs_of_its_failed_items_by_clearing_the_context(bool hasTransaction)
     {
-        await using var shop = await OutboxShop.StartAsync(strictnessLevel: level);
+        await using var shop = await OutboxShop.StartAsync();
         var db = shop.Open();
         await using var transaction = hasTransaction ? await db.Database.BeginTransactionAsync() : null;
         for (var item = 1; item <= 6; item++)
@@ -180,7 +173,6 @@ public sealed class OutboxTransactionTests
 
         await (transaction?.CommitAsync() ?? Task.CompletedTask);
         Assert.Equal(["1", "3", "5"], await shop.DrainAsync());
-        Assert.Equal(0, shop.DoubtCount);
     }
 
     [Fact]
@@ -203,7 +195,7 @@ public sealed class OutboxTransactionTests
     [Fact]
     public async Task A_job_that_names_an_entity_without_a_key_is_refused()
     {
-        await using var shop = await OutboxShop.StartAsync(strictnessLevel: 1);
+        await using var shop = await OutboxShop.StartAsync();
         await using var receipts = shop.Network.Jobs.WorkQueue<Receipt>("receipts");
         var (db, purchase) = (shop.Open(), new Purchase());
         db.Enqueue(shop.Mails, "before the entity");
@@ -220,19 +212,6 @@ public sealed class OutboxTransactionTests
         Assert.All(mistakes, mistake => Assert.Equal(expected, Record.Exception(mistake)?.Message.Split(',')[0]));
         await db.SaveChangesAsync();
         Assert.All(mistakes, static corrected => Assert.Null(Record.Exception(corrected)));
-    }
-
-    [Fact]
-    public async Task A_key_that_is_not_generated_yet_causes_one_warning()
-    {
-        await using var shop = await OutboxShop.StartAsync();
-        var (db, purchase) = (shop.Open(), new Purchase());
-        db.Add(purchase);
-        db.Enqueue(shop.Mails, $"Order {purchase.Id} is new");
-        db.Enqueue(shop.Mails, $"Order {purchase.Id} is paid");
-
-        // On PostgreSQL, the model uses HiLo, which generates the key in Add.
-        Assert.Equal(db.Database.IsNpgsql() ? 0 : 1, shop.Log.Warnings.Count(static line => line.Contains("key of a new Purchase", StringComparison.Ordinal)));
     }
 
     [Fact]
@@ -330,25 +309,21 @@ public sealed class OutboxTransactionTests
     }
 
     [Fact]
-    public async Task A_transaction_scope_with_unsaved_jobs_commits_with_a_warning_by_default()
+    public async Task A_transaction_scope_with_unsaved_jobs_is_aborted()
     {
         await using var shop = await OutboxShop.StartAsync();
         var db = shop.Open();
-        using (var scope = new TransactionScope(TransactionScopeAsyncFlowOption.Enabled))
-        {
-            db.Enqueue(shop.Mails, "later");
-            scope.Complete();
-        }
-
-        await db.SaveChangesAsync();
-        Assert.Equal(["later"], await shop.DrainAsync());
-        Assert.Equal(1, shop.DoubtCount);
+        var scope = new TransactionScope(TransactionScopeAsyncFlowOption.Enabled);
+        db.Enqueue(shop.Mails, "later");
+        scope.Complete();
+        Assert.Contains("Call SaveChanges after Enqueue", Assert.Throws<TransactionAbortedException>(scope.Dispose).InnerException?.Message, StringComparison.Ordinal);
+        Assert.Empty(await shop.DrainAsync());
     }
 
     [Fact(Explicit = true)]
     public async Task A_transaction_scope_commits_its_jobs_or_is_aborted()
     {
-        await using var shop = await OutboxShop.StartAsync(strictnessLevel: 1);
+        await using var shop = await OutboxShop.StartAsync();
         await RunAsync("committed", completes: true, isSaved: true);
         await RunAsync("rolled back", completes: false, isSaved: true);
         var error = await Assert.ThrowsAsync<TransactionAbortedException>(() => RunAsync("unsaved", completes: true, isSaved: false));

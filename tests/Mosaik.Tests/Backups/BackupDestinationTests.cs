@@ -32,7 +32,7 @@ public sealed class BackupDestinationTests : IDisposable
     [Theory, InlineData(""), InlineData("/shop")]
     public void An_empty_mount_point_is_not_a_first_deployment(string path) => _world.Run(async () =>
     {
-        var options = ApplySafeDefaults(Options with { Backup = Options.Backup + path, Allow = Allowances.TemporaryDirectory, StrictnessLevel = 1 });
+        var options = ApplySafeDefaults(Options with { Backup = Options.Backup + path, Allow = Allowances.TemporaryDirectory });
         var marker = Path.Combine(_store.FullName, "mosaik-backup");
         await using var node = await _world.StartAsync("shop", options);
         var map = node.Collections.Map<int, int>("orders");
@@ -58,26 +58,23 @@ public sealed class BackupDestinationTests : IDisposable
         Assert.Empty(GetFindings(node));
     });
 
-    [Theory, InlineData("", false), InlineData("/shop", false), InlineData("/shop", true)]
-    public void By_default_an_unmarked_volume_is_used_with_one_warning(string path, bool isMarked) => _world.Run(async () =>
+    [Fact]
+    public void A_marked_volume_is_used() => _world.Run(async () =>
     {
-        if (isMarked)
-            File.Create(Path.Combine(_store.FullName, "mosaik-backup")).Dispose();
-        var log = new ListLogger();
-        var options = Options with { Backup = Options.Backup + path, Allow = Allowances.TemporaryDirectory, LoggerFactory = log };
+        File.Create(Path.Combine(_store.FullName, "mosaik-backup")).Dispose();
+        var options = Options with { Backup = Options.Backup + "/shop", Allow = Allowances.TemporaryDirectory };
         await using var node = await _world.StartAsync("shop", ApplySafeDefaults(options));
         await node.Collections.Map<int, int>("orders").SetAsync(1, 1);
         await WaitAsync();
         Assert.True(node.CheckReadiness().IsReady);
         Assert.Empty(GetFindings(node));
-        Assert.Equal(isMarked ? 0 : 1, log.Lines.Count(static line => line.Id == 9250));
     });
 
     [Theory, InlineData("data/"), InlineData("volumes/1")]
     public void A_backup_beside_the_data_directory_needs_no_marker(string data) => _world.Run(async () =>
     {
         var options = Options with { Backup = Options.Backup + "/shop", DataDirectory = Path.Combine(_store.FullName, data), Allow = Allowances.TemporaryDirectory };
-        await using var node = await _world.StartAsync("shop", ApplySafeDefaults(options with { StrictnessLevel = 1 }));
+        await using var node = await _world.StartAsync("shop", ApplySafeDefaults(options));
         await node.Collections.Map<int, int>("orders").SetAsync(1, 1);
         await WaitAsync();
         Assert.Empty(GetFindings(node));

@@ -40,7 +40,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         await WaitAsync();
         await node.DisposeAsync();
 
-        node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup, Policy = new() { IsStrict = name is not null }, StrictnessLevel = isHosted ? 0 : 1 });
+        node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup, Policy = new() { IsStrict = name is not null } });
         var changed = node.Groups.Join(StoredWorld.Key, new Tally(changesSignature ? "v2" : "v1"), options with { RepeatableCalls = !changesSignature });
         await WaitAsync();
         Assert.False(changed.IsOnline);
@@ -85,7 +85,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         await WaitAsync();
 
         var clusterId = hasClusterId ? $"{blue.Groups.Context.Cluster.GetKnownIds()[0]}" : null;
-        var green = await _world.StartAsync("shop", Options with { ClusterId = clusterId, StrictnessLevel = hasClusterId ? 1 : 0 });
+        var green = await _world.StartAsync("shop", Options with { ClusterId = clusterId });
         Open(green, "other", secret: null);
         var orders = Open(green, "orders", "new");
         await WaitAsync();
@@ -128,7 +128,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
     {
         var (blue, options) = await StartClusterAsync(Options);
         await WriteAsync(Open(blue, "orders", "a"));
-        var green = await _world.StartAsync("shop", options with { StrictnessLevel = 1 });
+        var green = await _world.StartAsync("shop", options);
         Open(green, "other", secret: null);
         var orders = Open(green, "orders", "b");
         await WaitAsync();
@@ -179,7 +179,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
     {
         var node = await _world.StartAsync("shop", Options);
         await OpenTable(!movesIn).SetAsync(1, new("a"));
-        await RestoreAsync(strictnessLevel: movesIn ? 0 : 1); // the tables of a database that is not running are only a suspicion
+        await RestoreAsync();
         var table = OpenTable(movesIn);
         await WaitAsync();
         Assert.False(table.When.Online().IsMet);
@@ -208,11 +208,11 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
             ? node.Collections.Database("main", schema => new Codecs.MigrationTests.Accounts(schema, "old", migration)).Table
             : node.Collections.Table<int, Account>("old", new() { Migration = migration });
 
-        async Task RestoreAsync(int strictnessLevel = 0)
+        async Task RestoreAsync()
         {
             await WaitAsync();
             await node.DisposeAsync();
-            node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup, StrictnessLevel = strictnessLevel });
+            node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
         }
     });
 

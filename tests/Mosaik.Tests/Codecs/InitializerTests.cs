@@ -12,27 +12,17 @@ namespace Mosaik.Tests.Codecs;
 public sealed partial class InitializerTests : IDisposable
 {
     private readonly SimulatedWorld _world = new();
-    private readonly ListLogger _log = new();
     private int _nodeCount;
 
-    public void Dispose()
-    {
-        _world.Dispose();
-        _log.Dispose();
-    }
+    public void Dispose() => _world.Dispose();
 
     [Theory, InlineData("command"), InlineData("state"), InlineData("map"), InlineData("table"), InlineData("queue")]
-    public void An_ignored_default_gets_one_warning_and_level_3_refuses_it(string use) => _world.Run(async () =>
+    public void An_ignored_default_is_refused(string use) => _world.Run(async () =>
     {
         Assert.Equal(0, JsonSerializer.Deserialize("{}", ScaleJson.Default.Line)?.Scale);
-        var node = await StartAsync(level: 2, DatumFormat.Json(ScaleJson.Default));
-        Open(node, "first");
-        Open(node, "second");
-        Assert.StartsWith("Line.Scale", Assert.Single(_log.Lines, static line => line.Id == 4276).Text.Replace("InitializerTests.", "", StringComparison.Ordinal), StringComparison.Ordinal);
-
-        var strict = await StartAsync(level: 3, DatumFormat.Json(ScaleJson.Default));
+        var node = await StartAsync(DatumFormat.Json(ScaleJson.Default));
         for (var attempt = 0; attempt < 2; attempt++)
-            Assert.EndsWith("Line.Scale", Assert.Throws<MosaikConfigurationException>(() => Open(strict, "first")).Property, StringComparison.Ordinal);
+            Assert.EndsWith("Line.Scale", Assert.Throws<MosaikConfigurationException>(() => Open(node, "first")).Property, StringComparison.Ordinal);
 
         void Open(Network network, string name) => _ = use switch
         {
@@ -47,13 +37,12 @@ public sealed partial class InitializerTests : IDisposable
     [Fact]
     public void Defaults_that_are_honored_or_are_no_constants_are_accepted() => _world.Run(async () =>
     {
-        await (await StartAsync(level: 3, DatumFormat.Json(ScaleJson.Default))).Collections.Map<int, Harmless>("generated").SetAsync(1, new());
-        await (await StartAsync(level: 3, DatumFormat.Json())).Collections.Map<int, Order>("reflected").SetAsync(1, new([new("a")]));
-        Assert.DoesNotContain(_log.Lines, static line => line.Id == 4276);
+        await (await StartAsync(DatumFormat.Json(ScaleJson.Default))).Collections.Map<int, Harmless>("generated").SetAsync(1, new());
+        await (await StartAsync(DatumFormat.Json())).Collections.Map<int, Order>("reflected").SetAsync(1, new([new("a")]));
     });
 
-    private async Task<Network> StartAsync(int level, DatumFormat format) =>
-        await _world.StartAsync($"shop-{++_nodeCount}", new() { Replicas = 1, StrictnessLevel = level, Format = format, LoggerFactory = _log });
+    private async Task<Network> StartAsync(DatumFormat format) =>
+        await _world.StartAsync($"shop-{++_nodeCount}", new() { Replicas = 1, Format = format });
 
     private sealed record Order(List<Line> Lines);
 

@@ -108,7 +108,7 @@ public sealed class JsonCompatibilityTests : IDisposable
     {
         var stored = JsonHistory.RemoveFrom(Describe<NeedsCountry>()).Merge(Record(Describe<Customer>(), Describe<Taxed>()));
         Assert.Equal(3, JsonHistory.Read(stored)?.Schemas.Length);
-        Assert.DoesNotContain(JsonHistory.FindChanges(Describe<NeedsCountry>(), stored), static change => change.IsProvable || !change.NeedsValue);
+        Assert.DoesNotContain(JsonHistory.FindChanges(Describe<NeedsCountry>(), stored), static change => !change.NeedsValue);
     }
 
     [Fact]
@@ -120,8 +120,8 @@ public sealed class JsonCompatibilityTests : IDisposable
         Assert.Equal([new("a", 5)], codec.Decode(json));
     }
 
-    [Theory, Slow, InlineData(0, false), InlineData(2, false), InlineData(0, true), InlineData(2, true)]
-    public void A_collection_and_a_queue_warn_or_refuse(int strictnessLevel, bool hasNewDisk)
+    [Theory, Slow, InlineData(false), InlineData(true)]
+    public void A_collection_and_a_queue_refuse_a_rename(bool hasNewDisk)
     {
         using var stored = new StoredWorld();
         stored.Run(async () =>
@@ -133,21 +133,20 @@ public sealed class JsonCompatibilityTests : IDisposable
             await maps[0].SetAsync(1, new("a", 250));
             await queues[0].EnqueueAsync(new("a", 250));
             await stored.World.DelayAsync(2);
-            var isRefused = strictnessLevel == 2;
             for (var attempt = 0; attempt < 2; attempt++) // the second attempt must not look like a rollback
             {
                 var map = await RestartAsync<CreditRenamed>();
-                Assert.Equal(!isRefused, map.When.Online().IsMet);
+                Assert.False(map.When.Online().IsMet);
             }
 
-            Assert.True(hosts[2].Log.Lines.Count(line => line.Id == (isRefused ? 4201 : 5701) && line.Text.Contains("StoreCredit", StringComparison.Ordinal)) >= 2);
+            Assert.True(hosts[2].Log.Lines.Count(line => line.Id == 4201 && line.Text.Contains("StoreCredit", StringComparison.Ordinal)) >= 2);
             Assert.Equal(new("a", 250), (await RestartAsync<Declared>())[1]);
 
             async Task<Map<int, T>> RestartAsync<T>()
                 where T : notnull
             {
                 await stored.StopAsync(hosts[2]);
-                (hosts[2].StrictnessLevel, hosts[2].Disk) = (strictnessLevel, hasNewDisk ? stored.NewDisk() : hosts[2].Disk);
+                hosts[2].Disk = hasNewDisk ? stored.NewDisk() : hosts[2].Disk;
                 await stored.StartAsync(hosts[2]);
                 await stored.DiscoverAllAsync();
                 _ = hosts[2].Node.Jobs.WorkQueue<T>("mails", new() { Safety = Safety.Majority(3) });
@@ -165,7 +164,7 @@ public sealed class JsonCompatibilityTests : IDisposable
         Assert.Empty(Check<Customer>());
         Assert.Contains("changed types", Check<Taxed>(), StringComparison.Ordinal);
         AssertFails("would stop at the table database/rows", () => Check<Raised>());
-        AssertFails("would warn", () => Check<CreditRenamed>());
+        AssertFails("would stop", () => Check<CreditRenamed>());
         AssertFails("would start empty", () => SchemaAssert.Compatible(SchemaPath, static schema => new Shop<Taxed>(schema, table: "people")));
         Assert.Empty(Check<Taxed>());
         Check<Customer>();

@@ -81,7 +81,6 @@ public sealed partial class MigrationTests
         hosts[0].Disk = keepsDisk ? hosts[0].Disk : _stored.NewDisk();
         var updated = keepsDisk ? hosts : hosts[..1];
         if (move == Move.Out && keepsDisk) // no node runs the database, so its tables are only a suspicion
-            Array.ForEach(hosts, static host => host.StrictnessLevel = 1);
         await RestartAsync(updated);
 
         tables = Array.ConvertAll(updated, host => move == Move.Out ? host.Node.Collections.Table<int, Account>("old", Quorum) : OpenAfter(host, move, isDeclared: false));

@@ -45,28 +45,14 @@ public sealed class CronScheduleTests : IDisposable
     [InlineData("0 18 ? * 2 *", "EventBridge numbers Sunday as 1")]
     [InlineData("0 18 ? * MON-FRI *", "EventBridge")]
     [InlineData("CRON_TZ=Europe/Berlin 0 6 * * *", "separate argument")]
+    [InlineData("0 0 6 ? * 1-5", "MON-FRI here, and SUN-THU in Quartz")]
+    [InlineData("0 0 6 ? * 2,7", "TUE,SUN here, and MON,SAT in Quartz")]
     [InlineData("0 0 31 2 *", "@manual")]
     public void An_expression_of_another_dialect_is_rejected_with_the_fix(string cron, string fix) => _world.Run(async () =>
     {
-        var queue = (await _world.StartAsync("cron", new NetworkOptions { Replicas = 1, StrictnessLevel = 1 })).Jobs.WorkQueue<int>("jobs");
+        var queue = (await _world.StartAsync("cron", new NetworkOptions { Replicas = 1 })).Jobs.WorkQueue<int>("jobs");
         var error = await Assert.ThrowsAsync<ArgumentException>(async () => await queue.SetScheduleAsync("report", cron, 0));
         Assert.Contains(fix, error.Message, StringComparison.Ordinal);
-    });
-
-    [Theory]
-    [InlineData("0 0 6 ? * 1-5", "MON-FRI here, and SUN-THU in Quartz")]
-    [InlineData("0 15 10 ? * 6#3", "SAT#3 here, and FRI#3 in Quartz")]
-    [InlineData("0 0 6 ? * 2,7", "TUE,SUN here, and MON,SAT in Quartz")]
-    [InlineData("0 12 * * ? *", "EventBridge")]
-    public void A_valid_expression_of_another_dialect_runs_with_one_warning_by_default(string cron, string warning) => _world.Run(async () =>
-    {
-        var logs = new ListLogger();
-        var queue = (await _world.StartAsync("cron", new NetworkOptions { Replicas = 1, LoggerFactory = logs })).Jobs.WorkQueue<int>("jobs");
-        await queue.SetScheduleAsync("first", cron, 0);
-        await queue.SetScheduleAsync("second", cron, 0);
-        await queue.SetScheduleAsync("named", "0 0 6 ? * MON-FRI", 0);
-        Assert.Equal(3, queue.GetSchedules().Count);
-        Assert.Contains(warning, Assert.Single(logs.Lines, static line => line.Id == 9161).Text, StringComparison.Ordinal);
     });
 
     // Replicas of different releases must agree on the occurrences of a stored schedule.

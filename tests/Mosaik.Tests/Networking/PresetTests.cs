@@ -64,20 +64,6 @@ public sealed class PresetTests : IDisposable
         Assert.Contains(_log.Lines, static line => line.Text.StartsWith("Health finding cluster-id-missing", StringComparison.Ordinal));
     });
 
-    [Theory]
-    [InlineData(true, null, 1), InlineData(true, 0, 0), InlineData(true, 3, 0), InlineData(false, null, 0)]
-    public void Safe_defaults_without_a_strictness_level_give_one_notice(bool isSafe, int? level, int notices) => _world.Run(async () =>
-    {
-        var options = (isSafe ? NetworkOptions.SafeDefaults : new()) with { Key = Key, LoggerFactory = _log };
-        options = level is null ? options : options with { StrictnessLevel = level.Value };
-        Network[] nodes = [await _world.StartAsync("shop", options), await _world.StartAsync("shop", options)];
-        await using var watcher = nodes[0].Monitor.CreateWatcher(new());
-        await _world.DelayAsync(TimeSpan.FromMinutes(1));
-        Assert.Equal(notices, watcher.Overview.Health.Notices.Count(static notice => notice.Code == "strictness-unset"));
-        Assert.Empty(watcher.Overview.Health.Problems);
-        Assert.True(nodes[0].CheckReadiness().IsReady);
-    });
-
     [Fact]
     public void A_stop_request_cancels_the_work_before_the_node_leaves_gracefully() => _world.Run(async () =>
     {

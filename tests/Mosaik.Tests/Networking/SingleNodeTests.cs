@@ -126,7 +126,6 @@ public sealed class SingleNodeTests : IDisposable
     {
         Replicas = 1,
         DataDirectory = GetPath(directory),
-        StrictnessLevel = 3,
         Allow = Allowances.TemporaryDirectory,
         RendezvousLocation = GetPath("nodes"),
         LoggerFactory = _log,

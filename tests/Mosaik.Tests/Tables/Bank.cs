@@ -15,10 +15,10 @@ internal sealed record Bank(Bank.Store Database, Table<int, Bank.Account> Accoun
     public string Balances => string.Join(' ', Accounts.Select(static row => $"{row.Key}={row.Value.Balance}"));
 
     /// <summary>Opens the table with the accounts 1 and 2, which have a balance of 100 each.</summary>
-    public static async Task<Bank> OpenAsync(SimulatedWorld world, TransactionApi api, int strictnessLevel = 0)
+    public static async Task<Bank> OpenAsync(SimulatedWorld world, TransactionApi api)
     {
         var logs = new ListLogger();
-        var node = await world.StartAsync($"bank{strictnessLevel}", new NetworkOptions { Replicas = 1, LoggerFactory = logs, StrictnessLevel = strictnessLevel });
+        var node = await world.StartAsync("bank", new NetworkOptions { Replicas = 1, LoggerFactory = logs });
         var store = node.Collections.Database("main", static schema => new Store(schema));
         await store.When.Online();
         var bank = new Bank(store, api == TransactionApi.StandaloneTable ? node.Collections.Table<int, Account>("other") : store.Accounts, api, logs);

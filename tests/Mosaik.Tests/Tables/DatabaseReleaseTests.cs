@@ -94,7 +94,7 @@ public sealed class DatabaseReleaseTests : IDisposable
     [Theory, InlineData(false), InlineData(true)]
     public void A_rename_without_a_migration_is_refused(bool isPostcard) => _world.Run(async () =>
     {
-        var (node, options) = (await StartAsync(strictnessLevel: 1), new TableOptions { Format = isPostcard ? DatumFormat.Postcard : null });
+        var (node, options) = (await StartAsync(), new TableOptions { Format = isPostcard ? DatumFormat.Postcard : null });
         await DeployAsync<User>(node, "empty", options);
         await WriteAsync("users", new User("a"));
         await AssertRefusedAsync(node, await DeployAsync<User>(node, "people", options));
@@ -128,7 +128,7 @@ public sealed class DatabaseReleaseTests : IDisposable
     [Theory, InlineData(false), InlineData(true)]
     public void The_source_of_a_migration_does_not_block_another_new_table(bool ignoresLateWrites) => _world.Run(async () =>
     {
-        var (node, options) = (await StartAsync(strictnessLevel: 1), new CollectionOptions { IgnoreLateWrites = ignoresLateWrites });
+        var (node, options) = (await StartAsync(), new CollectionOptions { IgnoreLateWrites = ignoresLateWrites });
         var old = node.Collections.Database("main", static schema => new Shop<User>(schema, "users", options: null), options);
         await old.Rows.SetAsync(1, new("a"));
         var shop = node.Collections.Database("main", static schema =>
@@ -149,7 +149,7 @@ public sealed class DatabaseReleaseTests : IDisposable
         await (await DeployAsync<User>(node, "users")).Rows.SetAsync(1, new("a"));
         await SettleAsync();
         await node.DisposeAsync();
-        node = await _world.StartAsync("databases", options with { RestoreFrom = options.Backup, StrictnessLevel = 1 });
+        node = await _world.StartAsync("databases", options with { RestoreFrom = options.Backup });
         await AssertRefusedAsync(node, await DeployAsync<User>(node, "people"));
         Assert.Single((await DeployAsync<User>(node, "people", From("users"))).Rows);
     });
@@ -195,8 +195,7 @@ public sealed class DatabaseReleaseTests : IDisposable
         Assert.False(node.CheckReadiness().IsReady);
     }
 
-    private async Task<Network> StartAsync(int strictnessLevel = 0) =>
-        await _world.StartAsync("databases", new NetworkOptions { Replicas = 1, StrictnessLevel = strictnessLevel });
+    private async Task<Network> StartAsync() => await _world.StartAsync("databases", new NetworkOptions { Replicas = 1 });
 
     private async Task SettleAsync() => await _world.DelayAsync(TimeSpan.FromSeconds(20));
 

@@ -23,7 +23,7 @@ public sealed class DatabaseTypeChangeTests : IDisposable
     [Fact]
     public void A_release_that_misreads_a_row_is_refused_and_can_be_rolled_back() => _world.Run(async () =>
     {
-        await StartAsync(strictnessLevel: 0);
+        await StartAsync();
         await AssertRefusedAsync<WithId>("value.PublicId");
         await AssertRefusedAsync<NeedsCountry>("value.Country");
         await AssertRefusedAsync<Retyped>("value.Credit");
@@ -34,49 +34,43 @@ public sealed class DatabaseTypeChangeTests : IDisposable
         Assert.Equal(new("a", 250), (await DeployAsync<Customer>()).Rows.Find(1)?.Value);
     });
 
-    [Theory, InlineData(0), InlineData(2)]
-    public void A_class_that_reads_null_for_a_default_is_refused_only_by_the_strictness_level(int strictnessLevel) => _world.Run(async () =>
+    [Fact]
+    public void A_class_that_reads_null_for_a_default_is_refused() => _world.Run(async () =>
     {
-        await StartAsync(strictnessLevel);
+        await StartAsync();
         await DeployAsync<Taxed>();
-        if (strictnessLevel == 2)
-        {
-            await AssertRefusedAsync<TaxReport<int?>>("value.TaxRate");
-            return;
-        }
-
+        await AssertRefusedAsync<TaxReport<int?>>("value.TaxRate");
         await AssertRefusedAsync<TaxReport<int>>("value.TaxRate");
-        Assert.Equal(new("a", 250, null), (await DeployAsync<TaxReport<int?>>()).Rows.Find(1)?.Value);
     });
 
-    [Theory, InlineData(0), InlineData(2)]
-    public void A_backfill_allows_a_required_property(int strictnessLevel) => _world.Run(async () =>
+    [Fact]
+    public void A_backfill_allows_a_required_property() => _world.Run(async () =>
     {
-        await StartAsync(strictnessLevel);
+        await StartAsync();
         await DeployAsync<WithCountry>();
         await AssertRefusedAsync<NeedsCountry>("value.Country");
         await (await DeployAsync<WithCountry>()).Rows.SetAsync(1, new("a", 250, "CH"));
         Assert.Equal("CH", (await DeployAsync<NeedsCountry>()).Rows.Find(1)?.Value.Country);
     });
 
-    [Theory, InlineData(0), InlineData(2)]
-    public void A_suspected_rename_is_refused_only_by_the_strictness_level(int strictnessLevel) => _world.Run(async () =>
+    [Fact]
+    public void A_suspected_rename_is_refused() => _world.Run(async () =>
     {
-        await StartAsync(strictnessLevel);
+        await StartAsync();
         await DeployAsync<CreditRenamed>();
-        Assert.Equal(strictnessLevel == 0, Node.CheckReadiness().IsReady);
-        var finding = Assert.Single(Node.Local.Findings.GetFindings(), finding => finding.Code == (strictnessLevel == 0 ? "schema-changed" : "schema-refused"));
+        Assert.False(Node.CheckReadiness().IsReady);
+        var finding = Assert.Single(Node.Local.Findings.GetFindings(), static finding => finding.Code == "schema-refused");
         Assert.Contains("[FormerName(\"Credit\")]", finding.Fix, StringComparison.Ordinal);
     });
 
     [Theory, InlineData(false), InlineData(true)]
-    public void A_replaced_property_is_refused_only_if_a_unique_index_would_lose_its_rows(bool isUnique) => _world.Run(async () =>
+    public void A_replaced_property_is_refused_with_both_declarations(bool isUnique) => _world.Run(async () =>
     {
-        await StartAsync(strictnessLevel: 0);
+        await StartAsync();
         await DeployAsync<Customer>(isUnique ? static (schema, rows) => schema.UniqueIndex(rows, row => row.Email) : null);
         await DeployAsync<Renamed>();
-        Assert.Equal(!isUnique, Node.CheckReadiness().IsReady);
-        var finding = Assert.Single(Node.Local.Findings.GetFindings(), finding => finding.Code == (isUnique ? "schema-refused" : "schema-changed"));
+        Assert.False(Node.CheckReadiness().IsReady);
+        var finding = Assert.Single(Node.Local.Findings.GetFindings(), static finding => finding.Code == "schema-refused");
         Assert.Contains("[FormerName(\"", finding.Fix, StringComparison.Ordinal);
         Assert.Contains("[IntendedChange(\"", finding.Fix, StringComparison.Ordinal);
     });
@@ -84,30 +78,26 @@ public sealed class DatabaseTypeChangeTests : IDisposable
     [Fact]
     public void A_restart_is_not_refused_for_a_default_that_only_now_appears_to_vary() => _world.Run(async () =>
     {
-        await StartAsync(strictnessLevel: 0);
+        await StartAsync();
         await DeployAsync<Stamped>();
         await DeployAsync<StampedAgain>();
         Assert.True(Node.CheckReadiness().IsReady);
-        Assert.Contains(Node.Local.Findings.GetFindings(), static finding => finding.Code == "schema-changed");
     });
 
-    // The remaining members may be unique by themselves.
     [Theory, InlineData(false), InlineData(true)]
-    public void A_removed_member_of_a_composite_unique_index_is_only_suspected(bool usesKey) => _world.Run(async () =>
+    public void A_removed_member_of_a_composite_unique_index_is_refused(bool usesKey) => _world.Run(async () =>
     {
-        await StartAsync(strictnessLevel: 0);
+        await StartAsync();
         await DeployAsync<WithUserName>((schema, rows) => _ = usesKey
             ? schema.UniqueIndex(rows, (key, _) => key, (_, row) => row.UserName)
             : (object)schema.UniqueIndex(rows, row => row.Email, row => row.UserName));
-        await DeployAsync<Customer>();
-        Assert.True(Node.CheckReadiness().IsReady);
-        Assert.Contains(Node.Local.Findings.GetFindings(), static finding => finding.Code == "schema-changed");
+        await AssertRefusedAsync<Customer>("is still enforced");
     });
 
     [Fact]
     public void A_former_name_keeps_rows_and_indexes_while_both_releases_run() => _world.Run(async () =>
     {
-        await StartAsync(strictnessLevel: 2);
+        await StartAsync();
         var old = await DeployAsync<Customer>(static (schema, rows) => schema.UniqueIndex(rows, row => row.Email));
         UniqueIndex<string, long, Declared>? byEmail = null;
         var next = Node.Collections.Database("main", schema => new Shop<Declared>(schema, (_, rows) => byEmail = schema.UniqueIndex(rows, row => row.EmailAddress)));
@@ -121,7 +111,7 @@ public sealed class DatabaseTypeChangeTests : IDisposable
     [Fact]
     public void A_removed_property_needs_its_unique_index_dropped() => _world.Run(async () =>
     {
-        await StartAsync(strictnessLevel: 0);
+        await StartAsync();
         await DeployAsync<WithUserName>(static (schema, rows) => schema.UniqueIndex(rows, row => row.UserName));
         await AssertRefusedAsync<OnlyEmail>("UserName is still enforced");
         var raw = Node.Collections.OpenRawDatabase("main", options: null);
@@ -130,10 +120,10 @@ public sealed class DatabaseTypeChangeTests : IDisposable
         Assert.True(Node.CheckReadiness().IsReady);
     });
 
-    [Theory, InlineData(0), InlineData(2)]
-    public void An_upgrade_of_the_library_accepts_a_change_that_was_deployed_before(int strictnessLevel) => _world.Run(async () =>
+    [Fact]
+    public void An_upgrade_of_the_library_accepts_a_change_that_was_deployed_before() => _world.Run(async () =>
     {
-        await StartAsync(strictnessLevel);
+        await StartAsync();
         await using var unused = Node.Collections.Database("unused", static schema => new Shop<NeedsCountry>(schema));
         await SettleAsync();
 
@@ -164,7 +154,7 @@ public sealed class DatabaseTypeChangeTests : IDisposable
             for (var seed = 0; seed < 40; seed++)
             {
                 var (random, model, deployed) = (new Random(seed), new Dictionary<long, JsonObject>(), new List<int>());
-                (_node, _release) = (await _world.StartAsync($"seed-{seed}", new NetworkOptions { Replicas = 1, StrictnessLevel = 2 }), null);
+                (_node, _release) = (await _world.StartAsync($"seed-{seed}", new NetworkOptions { Replicas = 1 }), null);
                 for (var step = 0; step < 12; step++)
                 {
                     var next = deployed.Count > 0 && random.Next(3) == 0 ? deployed[random.Next(deployed.Count)] : random.Next(releases.Length);
@@ -190,7 +180,7 @@ public sealed class DatabaseTypeChangeTests : IDisposable
         stored.Run(async () =>
         {
             var host = (await stored.StartAsync(1))[0];
-            (host.Replicas, host.StrictnessLevel) = (1, 2);
+            host.Replicas = 1;
             await (await RestartAsync<Customer>()).Rows.SetAsync(1, new("a", 1));
             await (await RestartAsync<Widened>()).Rows.SetAsync(2, new("b", 2));
             Assert.Equal(2, (await RestartAsync<Customer>()).Rows.Count);
@@ -230,9 +220,9 @@ public sealed class DatabaseTypeChangeTests : IDisposable
         return true;
     };
 
-    private async Task StartAsync(int strictnessLevel)
+    private async Task StartAsync()
     {
-        _node = await _world.StartAsync("databases", new NetworkOptions { Replicas = 1, StrictnessLevel = strictnessLevel });
+        _node = await _world.StartAsync("databases", new NetworkOptions { Replicas = 1 });
         await (await DeployAsync<Customer>()).Rows.SetAsync(1, new("a", 250));
     }
 

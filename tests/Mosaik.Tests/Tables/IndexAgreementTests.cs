@@ -71,7 +71,7 @@ public sealed class IndexAgreementTests : IDisposable
     [Fact]
     public void A_query_of_a_consistent_index_reads_few_rows() => _world.Run(async () =>
     {
-        var database = await OpenAsync<Invoice>(2, [.. Enumerable.Range(100, 800).Select(static number => new Invoice(number))]);
+        var database = await OpenAsync<Invoice>([.. Enumerable.Range(100, 800).Select(static number => new Invoice(number))]);
         Assert.Equal(100, database.Index.Range(new(200), new(300)).Count);
         await database.Rows.SetAsync(-1, new(new(250)));
         var before = TextConverter<Invoice>.ReadCount;
@@ -82,7 +82,7 @@ public sealed class IndexAgreementTests : IDisposable
     [Fact]
     public void A_misordered_index_answers_with_the_right_rows_and_scans_only_the_queried_prefix() => _world.Run(async () =>
     {
-        var database = await OpenAsync<Invoice>(0, new(9), new(10));
+        var database = await OpenAsync<Invoice>(new(9), new(10));
         await database.TransactAsync(t => Enumerable.Range(10, 200).ToList().ForEach(key => t.Set(database.Rows, key, new(new(key), Rank: 1))));
         Assert.Equal(202, database.Index.Range(new(0), new(999)).Count);
         var before = TextConverter<Invoice>.ReadCount;
@@ -106,17 +106,17 @@ public sealed class IndexAgreementTests : IDisposable
         await CheckAsync(DateTimeOffset.UnixEpoch);
         await CheckAsync(DateOnly.MinValue);
 
-        async Task CheckAsync<T>(T member) => Assert.True((await OpenAsync(0, member)).Index.Binding is { Agreement: null } binding && !binding.HasWallClockTime(member));
+        async Task CheckAsync<T>(T member) => Assert.True((await OpenAsync(member)).Index.Binding is { Agreement: null } binding && !binding.HasWallClockTime(member));
     });
 
     [Fact]
     public void A_lookup_ignores_the_order_of_its_type() => _world.Run(async () =>
-        Assert.Single((await OpenAsync<Label>(0, new("a"), new("b"))).Index.Matching(new("b"))));
+        Assert.Single((await OpenAsync<Label>(new("a"), new("b"))).Index.Matching(new("b"))));
 
     [Fact]
     public void A_unique_lookup_checks_the_rows_that_it_reads() => _world.Run(async () =>
     {
-        var emails = await OpenAsync<Email>(0, new Email("Ann"));
+        var emails = await OpenAsync<Email>(new Email("Ann"));
         var earlier = emails.Snapshot();
         Assert.Equal(0, await emails.TransactAsync(t =>
         {
@@ -130,7 +130,7 @@ public sealed class IndexAgreementTests : IDisposable
     [Fact]
     public void A_transaction_checks_its_own_writes() => _world.Run(async () =>
     {
-        var database = await OpenAsync<Invoice>(0, new Invoice(9));
+        var database = await OpenAsync<Invoice>(new Invoice(9));
         await Assert.ThrowsAsync<InvalidOperationException>(async () => await database.TransactAsync(t =>
         {
             t.Set(database.Rows, 1, new(new(10)));
@@ -142,7 +142,7 @@ public sealed class IndexAgreementTests : IDisposable
     [Fact]
     public void A_lookup_is_refused_while_an_equal_value_has_another_spelling() => _world.Run(async () =>
     {
-        var emails = await OpenAsync<Email>(0, new("Ann"), new("bob"));
+        var emails = await OpenAsync<Email>(new("Ann"), new("bob"));
         Assert.Equal((1, 1), (emails.Index.Matching(new("Ann")).Count, emails.Unique.Find(new("bob"))?.Key));
         Assert.Empty(emails.Index.Matching(new("eve")));
         Assert.Contains("Equals", Assert.Throws<InvalidOperationException>(() => emails.Index.Matching(new("ann"))).Message, StringComparison.Ordinal);
@@ -152,20 +152,19 @@ public sealed class IndexAgreementTests : IDisposable
         await emails.Rows.RemoveAsync(0);
         Assert.Single(emails.Index.Matching(new("ann")));
 
-        var prices = await OpenAsync<Money>(0, new(9.5m), new(9.50m), new(20));
+        var prices = await OpenAsync<Money>(new(9.5m), new(9.50m), new(20));
         Assert.Single(prices.Index.Matching(new(20)));
         Assert.Throws<InvalidOperationException>(() => prices.Index.Matching(new(9.5m)));
     });
 
-    [Theory, InlineData(0), InlineData(2)]
-    public void A_wrong_order_is_a_suspicion_because_the_caller_may_ignore_it(int level) => _world.Run(async () =>
+    [Fact]
+    public void A_wrong_order_fails_only_the_queries_that_depend_on_it() => _world.Run(async () =>
     {
-        var database = await OpenAsync<Invoice>(level, new(9), new(10));
+        var database = await OpenAsync<Invoice>(new(9), new(10));
         Assert.Equal(1, database.Index.Matching(new(10)).Single().Key);
         Assert.Equal(0, CountEvents(MayDisagree));
         for (var i = 0; i < 2; i++)
-            Assert.Equal(level == 2, Record.Exception(() => database.Index.Snapshot().Last()) is InvalidOperationException);
-        Assert.Equal(level == 2 ? 0 : 1, CountEvents(MayDisagree));
+            Assert.Throws<InvalidOperationException>(() => database.Index.Snapshot().Last());
         await database.Rows.RemoveAsync(1);
         Assert.Equal(0, database.Index.Snapshot().Last().Key);
     });
@@ -173,21 +172,18 @@ public sealed class IndexAgreementTests : IDisposable
     [Theory]
     [InlineData(DateTimeKind.Utc, DateTimeKind.Utc, "agrees"), InlineData(DateTimeKind.Local, DateTimeKind.Local, "agrees")]
     [InlineData(DateTimeKind.Utc, DateTimeKind.Unspecified, "agrees")]
-    [InlineData(DateTimeKind.Local, DateTimeKind.Unspecified, "refused"), InlineData(DateTimeKind.Unspecified, DateTimeKind.Local, "warns")]
-    [InlineData(DateTimeKind.Utc, DateTimeKind.Local, "warns"), InlineData(DateTimeKind.Local, DateTimeKind.Utc, "instants")]
+    [InlineData(DateTimeKind.Local, DateTimeKind.Unspecified, "refused"), InlineData(DateTimeKind.Unspecified, DateTimeKind.Local, "refused")]
+    [InlineData(DateTimeKind.Utc, DateTimeKind.Local, "refused"), InlineData(DateTimeKind.Local, DateTimeKind.Utc, "instants")]
     public void Local_times_are_not_silently_compared_with_other_kinds(DateTimeKind stored, DateTimeKind asked, string outcome) => _world.Run(async () =>
     {
         SetZone("America/New_York");
         var day = new DateTime(2030, 1, 2, 0, 0, 0, asked);
         var isShifted = TimeZoneInfo.Local.GetUtcOffset(day) != TimeSpan.Zero; // Windows keeps the machine's zone
         DateTime[] times = [default, .. Enumerable.Range(0, 72).Select(hour => new DateTime(2030, 1, 1, 0, 30, 0, stored).AddHours(hour))];
-        var (lenient, strict) = (await OpenAsync(0, times), await OpenAsync(2, times));
-        Assert.Equal(isShifted && outcome == "refused", Record.Exception(() => lenient.Index.Range(day, day.AddDays(1))) is InvalidOperationException);
-        Assert.Equal(isShifted && (outcome is "warns" or "refused"), Record.Exception(() => strict.Index.Range(day, day.AddDays(1))) is InvalidOperationException);
-        Assert.Equal(isShifted && (outcome is "warns" or "refused") ? 1 : 0, CountEvents(MayDisagree));
-        Assert.Equal(72, lenient.Index.Range(day.AddDays(-9), day.AddDays(9)).Count);
+        var database = await OpenAsync(times);
+        Assert.Equal(isShifted && outcome == "refused", Record.Exception(() => database.Index.Range(day, day.AddDays(1))) is InvalidOperationException);
         if (outcome == "agrees")
-            Assert.Equal(Enumerable.Range(25, 24), strict.Index.Range(day, day.AddDays(1)).Select(static row => row.Key));
+            Assert.Equal(Enumerable.Range(25, 24), database.Index.Range(day, day.AddDays(1)).Select(static row => row.Key));
     });
 
     [Theory]
@@ -199,7 +195,7 @@ public sealed class IndexAgreementTests : IDisposable
         SetZone("America/New_York");
         var (noon, expected) = (new DateTime(2030, 1, 2, 12, 0, 0, first), warns && IndexTypes.HasLocalOffset ? 1 : 0);
         var other = DateTime.SpecifyKind(expected == 1 ? noon : noon.AddHours(1), second);
-        var node = await StartAsync(3);
+        var node = await StartAsync();
         var calendar = node.Database("calendar", static schema => new Calendar(schema));
         await calendar.Rows.TransactAsync(t => Array.ForEach([noon, other], time => t.Set((int)time.Kind + (10 * time.Hour), new(time))));
         Assert.Equal(expected, CountEvents(MayDisagree));
@@ -211,29 +207,26 @@ public sealed class IndexAgreementTests : IDisposable
     });
 
     [Fact]
-    public void A_local_time_in_a_key_is_reported() => _world.Run(async () =>
+    public void A_local_time_in_a_key_is_refused() => _world.Run(async () =>
     {
         SetZone("America/New_York");
         var (day, isShifted) = (new DateTime(2030, 1, 2, 0, 0, 0, DateTimeKind.Local), IndexTypes.HasLocalOffset);
-        var strict = (await StartAsync(2)).Table<(string, DateTime, int), int>("days");
-        await strict.SetAsync(("+00:00", day.ToUniversalTime(), 1), 1);
-        Assert.Equal(isShifted, Record.Exception(() => strict.Find(("a", day, 1))) is InvalidOperationException);
-        var lenient = (await StartAsync(0)).Table<DateTime, int>("days");
-        await lenient.SetAsync(day, 1);
-        Assert.Equal((1, isShifted ? 1 : 0), (lenient.Find(day)?.Value, CountEvents(MayDisagree)));
+        var database = (await StartAsync()).Table<(string, DateTime, int), int>("days");
+        await database.SetAsync(("+00:00", day.ToUniversalTime(), 1), 1);
+        Assert.Equal(isShifted, Record.Exception(() => database.Find(("a", day, 1))) is InvalidOperationException);
     });
 
     [Fact]
     public void A_composite_index_is_searched_by_whole_strings_or_by_their_start() => _world.Run(async () =>
     {
-        var database = await OpenAsync<string?>(2, "acme", "ace", "ad", null);
+        var database = await OpenAsync<string?>("acme", "ace", "ad", null);
         Assert.Equal([1, 0], database.Composite.StartingWithText("ac").Select(static row => row.Key));
         Assert.Equal((1, 0, 1), (database.Composite.StartingWith("ace").Count, database.Composite.StartingWith("b").Count, database.Composite.StartingWith((string?)null).Count));
         Assert.Equal(0, CountEvents(WholeString));
         Assert.Empty(database.Composite.StartingWith("ac"));
         Assert.Empty(database.Composite.StartingWith("a"));
         Assert.Equal(1, CountEvents(WholeString));
-        var numbers = await OpenAsync(0, 1);
+        var numbers = await OpenAsync(1);
         Assert.Throws<InvalidOperationException>(() => numbers.Composite.StartingWithText("1"));
     });
 
@@ -245,12 +238,12 @@ public sealed class IndexAgreementTests : IDisposable
 
     private int CountEvents(int id) => _logs.Lines.Count(entry => entry.Id == id);
 
-    private async Task<NetworkCollections> StartAsync(int level) =>
-        (await _world.StartAsync($"indexes-{Guid.NewGuid()}", new() { Replicas = 1, StrictnessLevel = level, LoggerFactory = _logs })).Collections;
+    private async Task<NetworkCollections> StartAsync() =>
+        (await _world.StartAsync($"indexes-{Guid.NewGuid()}", new() { Replicas = 1, LoggerFactory = _logs })).Collections;
 
-    private async Task<Indexed<T>> OpenAsync<T>(int level = 0, params T[] members)
+    private async Task<Indexed<T>> OpenAsync<T>(params T[] members)
     {
-        var database = (await StartAsync(level)).Database("d", static schema => new Indexed<T>(schema));
+        var database = (await StartAsync()).Database("d", static schema => new Indexed<T>(schema));
         await database.TransactAsync(t => members.Index().ToList().ForEach(member => t.Set(database.Rows, member.Index, new(member.Item))));
         return database;
     }

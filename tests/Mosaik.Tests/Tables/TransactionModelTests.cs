@@ -17,21 +17,15 @@ public sealed class TransactionModelTests : IDisposable
     [Theory, Slow, InlineData(TransactionApi.Database), InlineData(TransactionApi.DatabaseTable), InlineData(TransactionApi.StandaloneTable)]
     public void A_transaction_gives_the_result_of_a_dictionary_or_writes_nothing(TransactionApi api) => _world.Run(async () =>
     {
-        var (strict, lenient) = (await Bank.OpenAsync(_world, api, strictnessLevel: 2), await Bank.OpenAsync(_world, api));
-        var (acceptedCount, wrongCount) = (0, 0);
+        var (bank, acceptedCount) = (await Bank.OpenAsync(_world, api), 0);
         for (var seed = 0; seed < Seeds; seed++)
         {
-            var expected = RunModel(seed);
-            var (strictResult, lenientResult) = (await RunAsync(strict, seed), await RunAsync(lenient, seed));
-            Assert.True(strictResult is null || (strictResult == expected && lenientResult == expected), $"Seed {seed}: {strictResult}, {lenientResult}, {expected}");
-
-            Assert.True(lenientResult is not null, $"Seed {seed}: the default level has refused a function that saves all its changes");
-            acceptedCount += strictResult is null ? 0 : 1;
-            wrongCount += lenientResult == expected ? 0 : 1;
+            var (expected, result) = (RunModel(seed), await RunAsync(bank, seed));
+            Assert.True(result is null || result == expected, $"Seed {seed}: {result}, {expected}");
+            acceptedCount += result is null ? 0 : 1;
         }
 
         Assert.InRange(acceptedCount, Seeds / 3, Seeds - 30);
-        Assert.InRange(wrongCount, 10, Seeds - acceptedCount);
     });
 
     private static async Task<(string Output, string Rows)?> RunAsync(Bank bank, int seed)

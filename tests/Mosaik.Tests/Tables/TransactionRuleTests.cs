@@ -14,9 +14,9 @@ public sealed class TransactionRuleTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Theory, MemberData(nameof(Apis))]
-    public void A_lost_update_fails_the_transaction_at_the_strictest_level(TransactionApi api) => _world.Run(async () =>
+    public void A_lost_update_fails_the_transaction(TransactionApi api) => _world.Run(async () =>
     {
-        var bank = await Bank.OpenAsync(_world, api, strictnessLevel: 2);
+        var bank = await Bank.OpenAsync(_world, api);
         await FailsAsync(bank, "t.Update", static t => Transfer(t, 1, 1));
         await FailsAsync(bank, "t.Update", static t =>
         {
@@ -52,7 +52,7 @@ public sealed class TransactionRuleTests : IDisposable
     [Fact]
     public void A_kept_view_of_immutable_values_loses_no_update() => _world.Run(async () =>
     {
-        var store = (await Bank.OpenAsync(_world, TransactionApi.Database, strictnessLevel: 2)).Database;
+        var store = (await Bank.OpenAsync(_world, TransactionApi.Database)).Database;
         await store.Stock.SetAsync(1, 10);
         await Assert.ThrowsAsync<InvalidOperationException>(() => store.TransactAsync(t =>
         {
@@ -64,28 +64,9 @@ public sealed class TransactionRuleTests : IDisposable
     });
 
     [Theory, MemberData(nameof(Apis))]
-    public void A_function_may_deliberately_write_a_change_of_an_older_version(TransactionApi api) => _world.Run(async () =>
+    public void Comparing_undoing_and_writing_during_an_enumeration_are_accepted(TransactionApi api) => _world.Run(async () =>
     {
         var (bank, runs) = (await Bank.OpenAsync(_world, api), 0);
-        await bank.RunAsync(t =>
-        {
-            runs++;
-            var (original, draft) = (t.GetRequired(1), t.GetRequired(1));
-            t.Set(1, draft.Deposit(-500));
-            if (t.Open().Rows().Sum(static row => row.Value.Balance) < 0)
-                t.Set(1, original.Deposit(-1)); // a declined payment costs only a fee
-            var (opening, total) = (t.Open(), 0);
-            for (var amount = 3; amount <= 4; amount++)
-                t.Set(2, new() { Balance = opening.Find(2)!.Balance - (total += amount) });
-        });
-        Assert.Equal((1, "1=99 2=93"), (runs, bank.Balances));
-        Assert.Contains(bank.Warnings, static warning => warning.Contains("older version", StringComparison.Ordinal));
-    });
-
-    [Theory, MemberData(nameof(Apis))]
-    public void Comparing_undoing_and_writing_during_an_enumeration_pass_the_strictest_level(TransactionApi api) => _world.Run(async () =>
-    {
-        var (bank, runs) = (await Bank.OpenAsync(_world, api, strictnessLevel: 2), 0);
         await bank.RunAsync(t =>
         {
             runs++;
@@ -101,10 +82,10 @@ public sealed class TransactionRuleTests : IDisposable
     });
 
     [Theory, MemberData(nameof(Apis))]
-    public void A_suspected_mistake_warns_once_and_fails_only_at_the_strictest_level(TransactionApi api) => _world.Run(async () =>
+    public void A_suspected_mistake_fails_the_transaction(TransactionApi api) => _world.Run(async () =>
     {
-        var (bank, strict, clock) = (await Bank.OpenAsync(_world, api), await Bank.OpenAsync(_world, api, strictnessLevel: 2), 0);
-        await SuspectAsync("older version", "1=0 2=100", t =>
+        var (bank, clock) = (await Bank.OpenAsync(_world, api), 0);
+        await FailsAsync(bank, "older version", t =>
         {
             Account[] copies = [t.GetRequired(1), t.GetRequired(1)];
             foreach (var copy in copies)
@@ -113,53 +94,39 @@ public sealed class TransactionRuleTests : IDisposable
                 t.Set(1, copy);
             }
         });
-        await SuspectAsync("lacks the", "3=2", static t =>
+        await FailsAsync(bank, "lacks the", static t =>
         {
             var view = t.Open();
             t.RemoveRange(0, 3);
             t.Set(3, new() { Balance = view.Count() });
         });
-        await SuspectAsync("another copy", "1=101 2=100", static t =>
+        await FailsAsync(bank, "another copy", static t =>
         {
             t.GetRequired(1).Deposit(-500);
             t.Update(1, static account => account.Deposit(1));
         });
-
-        async Task SuspectAsync(string problem, string balances, Action<Bank.Operations> function)
-        {
-            await FailsAsync(strict, problem, function);
-            for (var i = 0; i < 2; i++)
-            {
-                await bank.ResetAsync();
-                await bank.RunAsync(function);
-            }
-
-            Assert.Equal(balances, bank.Balances);
-            Assert.Single(bank.Warnings, warning => warning.Contains(problem, StringComparison.Ordinal));
-        }
     });
 
     [Theory, MemberData(nameof(Apis))]
     public void A_change_that_no_write_contains_is_reported(TransactionApi api) => _world.Run(async () =>
     {
-        var bank = await Bank.OpenAsync(_world, api, strictnessLevel: api == TransactionApi.Database ? 0 : 2);
+        var bank = await Bank.OpenAsync(_world, api);
         await FailsAsync(bank, "did not write", static t => t.Find(1)?.Deposit(1));
         await FailsAsync(bank, "did not write", static t => t.GetRequired(1).Deposit(1));
         await FailsAsync(bank, "did not write", static t => t.Open().Rows().First().Value.Deposit(1));
         await FailsAsync(bank, "after t.Set", static t => t.Update(1, static account => account).Deposit(1));
     });
 
-    [Theory, InlineData(TransactionApi.DatabaseTable), InlineData(TransactionApi.StandaloneTable)]
-    public void A_table_may_discard_or_return_a_modified_copy(TransactionApi api) => _world.Run(async () =>
+    [Theory, MemberData(nameof(Apis))]
+    public void A_function_discards_a_change_by_modifying_its_own_copy(TransactionApi api) => _world.Run(async () =>
     {
         var bank = await Bank.OpenAsync(_world, api);
         await bank.RunAsync(static t =>
         {
-            if (t.GetRequired(1).Deposit(-500) is { Balance: >= 0 } account)
+            if (new Account { Balance = t.GetRequired(1).Balance }.Deposit(-500) is { Balance: >= 0 } account)
                 t.Set(1, account);
         });
-        Assert.Equal(101, await bank.Accounts.TransactAsync(static t => t.GetRequired(1).Deposit(1).Balance));
-        Assert.Contains("did not write", Assert.Single(bank.Warnings), StringComparison.Ordinal);
+        Assert.Equal("1=100 2=100", bank.Balances);
     });
 
     [Theory, MemberData(nameof(Apis))]
@@ -184,14 +151,10 @@ public sealed class TransactionRuleTests : IDisposable
     });
 
     [Theory, MemberData(nameof(Apis))]
-    public void An_async_void_method_that_does_not_write_may_outlive_the_function(TransactionApi api) => _world.Run(async () =>
+    public void An_async_void_method_that_outlives_the_function_fails_the_transaction(TransactionApi api) => _world.Run(async () =>
     {
-        var (bank, logged) = (await Bank.OpenAsync(_world, api), 0);
-        await bank.RunAsync(Transfer);
+        await FailsAsync(await Bank.OpenAsync(_world, api), "synchronous", Transfer);
         await _world.DelayAsync(TimeSpan.FromSeconds(2));
-        Assert.Equal((2, "1=70 2=130"), (logged, bank.Balances));
-        Assert.Contains("synchronous", Assert.Single(bank.Warnings), StringComparison.Ordinal);
-        await FailsAsync(await Bank.OpenAsync(_world, api, strictnessLevel: 2), "synchronous", Transfer);
 
         void Transfer(Bank.Operations t)
         {
@@ -202,31 +165,26 @@ public sealed class TransactionRuleTests : IDisposable
         }
 
 #pragma warning disable MA0155 // applications log like this
-        async void Log()
-        {
-            await _world.DelayAsync(TimeSpan.FromSeconds(1));
-            logged++;
-        }
+        async void Log() => await _world.DelayAsync(TimeSpan.FromSeconds(1));
 #pragma warning restore MA0155
     });
 
     [Theory, MemberData(nameof(Apis))]
-    public void A_query_from_outside_the_transaction_is_suspected(TransactionApi api) => _world.Run(async () =>
+    public void A_query_from_outside_the_transaction_is_refused_unless_it_is_a_list(TransactionApi api) => _world.Run(async () =>
     {
         // A job copies the rows of one snapshot in batches, which insert into the snapshot's range.
         var bank = await Bank.OpenAsync(_world, api);
-        var rows = bank.Accounts.Range(0, 100);
+        var rows = bank.Accounts.Range(0, 100).ToList();
         foreach (var batch in Enumerable.Range(0, 2))
             await bank.RunAsync(t => rows.Skip(batch).Take(1).ToList().ForEach(row => t.Add(row.Key + 10, row.Value)));
         Assert.Equal("1=100 2=100 11=100 12=100", bank.Balances);
-        Assert.Contains("does not belong", Assert.Single(bank.Warnings), StringComparison.Ordinal);
+        await bank.ResetAsync();
 
-        var strict = await Bank.OpenAsync(_world, api, strictnessLevel: 2);
-        var snapshot = strict.Accounts.Snapshot();
-        await FailsAsync(strict, "does not belong", _ => snapshot.Find(1));
-        IEnumerable<TableRow<int, Account>> room = api == TransactionApi.Database ? strict.Database.ByOwner.Matching(1) : strict.Accounts.Range(10, 20);
+        var snapshot = bank.Accounts.Snapshot();
+        await FailsAsync(bank, "does not belong", _ => snapshot.Find(1));
+        IEnumerable<TableRow<int, Account>> room = api == TransactionApi.Database ? bank.Database.ByOwner.Matching(1) : bank.Accounts.Range(10, 20);
         var bookings = room.Where(static row => row.Value.Balance == 0);
-        await FailsAsync(strict, "does not belong", t =>
+        await FailsAsync(bank, "does not belong", t =>
         {
             if (!bookings.Any())
                 t.Add(10, new() { Owner = 1 });
@@ -234,13 +192,10 @@ public sealed class TransactionRuleTests : IDisposable
     });
 
     [Fact]
-    public void A_standalone_table_suspects_direct_calls() => _world.Run(async () =>
+    public void A_standalone_table_refuses_direct_calls() => _world.Run(async () =>
     {
         var bank = await Bank.OpenAsync(_world, TransactionApi.StandaloneTable);
-        await bank.RunAsync(t => t.Set(3, new() { Balance = bank.Accounts.ContainsKey(1) ? 1 : 0 }));
-        Assert.Contains("directly", Assert.Single(bank.Warnings), StringComparison.Ordinal);
-        var strict = await Bank.OpenAsync(_world, TransactionApi.StandaloneTable, strictnessLevel: 2);
-        await FailsAsync(strict, "directly", _ => strict.Accounts.ContainsKey(1));
+        await FailsAsync(bank, "directly", _ => bank.Accounts.ContainsKey(1));
     });
 
     [Fact]
@@ -277,10 +232,10 @@ public sealed class TransactionRuleTests : IDisposable
 
     [Theory]
     [InlineData("none", 0), InlineData("saved", 0), InlineData("unsaved", 1), InlineData("unsaved list", 1), InlineData("after Set", 1)]
-    public void A_change_behind_a_varying_property_warns_at_every_level(string change, int warnings) => _world.Run(async () =>
+    public void A_change_behind_a_varying_property_warns(string change, int warnings) => _world.Run(async () =>
     {
-        var bank = await Bank.OpenAsync(_world, TransactionApi.Database, strictnessLevel: 3);
-        var node = await _world.StartAsync("tickets", new NetworkOptions { Replicas = 1, LoggerFactory = bank.Logs, StrictnessLevel = 3 });
+        var bank = await Bank.OpenAsync(_world, TransactionApi.Database);
+        var node = await _world.StartAsync("tickets", new NetworkOptions { Replicas = 1, LoggerFactory = bank.Logs });
         var desk = node.Collections.Database("main", static schema => new Desk(schema));
         await desk.Tickets.SetAsync(1, new());
         for (var i = 0; i < 20; i++)

@@ -19,14 +19,6 @@ internal static class ClusterPreset
         return options with { Policy = options.Policy with { ApplicationTime = adoptsClock ? provider.Clock : null } };
     }
 
-    /// <summary>Warns about the missing settings for which <see cref="Apply"/> would throw.</summary>
-    public static NetworkOptions Warn(NetworkOptions options, IServiceProvider provider, NodeRegistration registration)
-    {
-        var requirements = GetRequirements(options, provider, registration);
-        return requirements.Report(
-            HasDurableGroups(provider, registration, requirements), problems => HostingLog.UnsafeKeyedNode(provider.Logger, registration.Section, problems));
-    }
-
     /// <summary>Whether a type is or extends <c>FakeTimeProvider</c>. The name is compared so that this package needs no testing package.</summary>
     public static bool IsFakeClock(Type? type) => type is not null && (type.Name == "FakeTimeProvider" || IsFakeClock(type.BaseType));
 

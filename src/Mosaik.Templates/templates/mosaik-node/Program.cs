@@ -12,7 +12,6 @@ await using var network = await StartOrExitAsync(number is null ? "MosaikNode1-s
     Reach = number is null ? Reach.Configured : Reach.ThisMachine, // on several hosts, set Key, Peers and BindAddresses instead
     Replicas = number is null ? 1 : 3, // the number of voters
     DataDirectory = Path.Combine("data", number ?? "single"), // each node needs its own directory
-    StrictnessLevel = 3, // refuses suspected mistakes, instead of warning about them
     Format = DatumFormat.Json(NodeJson.Default), // JSON lets types change between releases, and this context also works with Native AOT
 });
 

@@ -13,11 +13,6 @@ internal static partial class BackupLog
         + "uploads them, so do not delete the data directories.", EventName = "BackupIncomplete")]
     public static partial void Incomplete(ILogger logger, GroupId group, TimeSpan lag);
 
-    [LoggerMessage(9250, LogLevel.Warning,
-        "The node starts a new backup in a directory that may be the wrong one: {Reason}. If the volume is missing, an earlier backup is not "
-        + "restored, and the new backup is not on that volume.", EventName = "BackupMountUnproven")]
-    public static partial void UnprovenMount(ILogger logger, string reason);
-
     [LoggerMessage(9251, LogLevel.Warning,
         "Group {Group:N}: the restore was repeated, because all data was lost again before the earlier attempt was committed. The writes of that "
         + "attempt are discarded in all groups. Repeat them if they are needed.",

@@ -46,10 +46,10 @@ internal sealed class BackupNameSearch(GroupBackup groupBackup)
     public async Task ThrowIfDefinitionChangedAsync(BackupReader? reader, CancellationToken stopToken)
     {
         var (context, place) = (groupBackup.Context, groupBackup.NodeBackup.Source is null ? DataPlace.Backup : DataPlace.RestoreSource);
-        if (reader is null || groupBackup.IsStateless || context.Definition.Judge(NameRelation.SameName, place) == NameAnswer.New)
+        if (reader is null || groupBackup.IsStateless || context.Definition.AllowsEmptyStart)
             return;
         var found = await FindRecordsAsync(reader, place, stopToken).ConfigureAwait(false);
-        if (NameCore.Decide(context.Definition.Declaration, found.Select(static describe => describe())).Obstacle is { } obstacle)
+        if (NameCore.Decide(context.Definition.AllowsEmptyStart, found.Select(static describe => describe())).Obstacle is { } obstacle)
             throw new BackupException(BackupProblem.Mismatch, obstacle.Reason);
         if (found.Count == 0)
             return;
@@ -57,7 +57,7 @@ internal sealed class BackupNameSearch(GroupBackup groupBackup)
         // A database that the application opens later shows whether it really has the table.
         var guard = context.Options.DataOwner?.EmptyStartGuard;
         context.UnopenedData.Track(place, () => NameCore.Decide(
-            context.Definition.Declaration,
+            context.Definition.AllowsEmptyStart,
             found.Select(static describe => describe()).Concat(guard?.FindRecords().Where(static record => record.Relation != NameRelation.Unsearched) ?? [])));
     }
 
@@ -68,8 +68,7 @@ internal sealed class BackupNameSearch(GroupBackup groupBackup)
         var context = groupBackup.Context;
         var isCollection = context.Options.Collection is not null;
         var namesakeRelation = isCollection ? NameRelation.OtherSecret : NameRelation.OtherSignature;
-        var comparesNames = context.Definition.Judge(namesakeRelation, place) != NameAnswer.New
-            && (isCollection ? context.Name is not null : context.Variants is not null && (context.Name is not null || place == DataPlace.RestoreSource));
+        var comparesNames = isCollection ? context.Name is not null : context.Variants is not null && (context.Name is not null || place == DataPlace.RestoreSource);
         var guard = context.Options.DataOwner?.EmptyStartGuard;
 
         // The names have the form names/FAMILY/GROUP-DIRECTORY.

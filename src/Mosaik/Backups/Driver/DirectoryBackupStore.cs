@@ -24,11 +24,8 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     private int _pendingRequestCount;
     private bool _hasRemovedAbandonedFiles;
 
-    /// <summary>
-    /// Runs before each request while the directory looks like a mount point without its volume, and receives the reason with its fix. It
-    /// can throw to fail the request. Null disables the check.
-    /// </summary>
-    public Action<string>? OnUnprovenMount { get; set; }
+    /// <summary>Whether requests fail while the directory looks like a mount point without its volume.</summary>
+    public bool ChecksMount { get; set; }
 
     /// <summary>The node's data directory, or null. A new backup whose parent contains that directory has no separate volume.</summary>
     public string? DataDirectory { get; set; }
@@ -191,8 +188,8 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
                 cancellationToken.ThrowIfCancellationRequested();
                 if (Path.GetDirectoryName(_root) is { } parent && !Directory.Exists(parent))
                     throw new DirectoryNotFoundException($"The directory '{parent}' does not exist. Create it, or mount the backup volume there.");
-                if (OnUnprovenMount is { } onUnprovenMount && FindMountDoubt() is { } doubt)
-                    onUnprovenMount(doubt);
+                if (ChecksMount && FindMountDoubt() is { } doubt)
+                    throw new BackupException(BackupProblem.Unreachable, doubt);
                 result = request();
             }).ConfigureAwait(false);
             return result;

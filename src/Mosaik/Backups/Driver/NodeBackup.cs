@@ -25,7 +25,6 @@ internal sealed class NodeBackup : INodeBackup
     private volatile ClosedGroupAudit? _closedGroups;
     private long _bufferedBytes;
     private int _mergeCount;
-    private bool _hasReportedMount;
 
     /// <exception cref="MosaikConfigurationException">A URL cannot be used.</exception>
     public NodeBackup(NetworkGroups groups, BackupSettings settings)
@@ -36,7 +35,7 @@ internal sealed class NodeBackup : INodeBackup
         WarningLimiter = new LogLimiter(Context.TimeProvider, TimeSpan.FromMinutes(1));
         Destination = OpenStore(settings.Backup, nameof(settings.Backup));
         if (Destination?.Client.Store is DirectoryBackupStore directory && settings.ChecksMount)
-            (directory.OnUnprovenMount, directory.DataDirectory) = (OnUnprovenMount, settings.DataDirectory);
+            (directory.ChecksMount, directory.DataDirectory) = (true, settings.DataDirectory);
         Source = OpenStore(settings.RestoreFrom, nameof(settings.RestoreFrom));
         Challenge = Destination is null || Source is null ? null : new RestoreChallenge(groups, Destination);
     }
@@ -193,14 +192,5 @@ internal sealed class NodeBackup : INodeBackup
             Dispose();
             throw new MosaikConfigurationException($"NetworkOptions.{option}", $"cannot be used: {error.Message.TrimEnd('.')}");
         }
-    }
-
-    /// <summary>A new volume looks like an unused mount point, so a missing mount is only a suspicion.</summary>
-    private void OnUnprovenMount(string doubt)
-    {
-        if (Context.Policy.EnforcesLevel1)
-            throw new BackupException(BackupProblem.Unreachable, doubt);
-        if (!Interlocked.Exchange(ref _hasReportedMount, true))
-            BackupLog.UnprovenMount(Context.Logger, doubt);
     }
 }

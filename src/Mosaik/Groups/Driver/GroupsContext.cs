@@ -26,7 +26,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
 
     public NodePolicy Policy => Options.Policy;
 
-    public InitializerCheck Initializers => LazyInitializer.EnsureInitialized(ref field, () => new InitializerCheck(this));
+    public InitializerCheck Initializers => LazyInitializer.EnsureInitialized(ref field, () => new InitializerCheck());
 
     public ValueChangeLog ValueChanges => LazyInitializer.EnsureInitialized(ref field, () => new ValueChangeLog(Logger));
 
@@ -116,16 +116,4 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>Looks up a peer's entry.</summary>
     /// <remarks>Avoids <see cref="NetworkDiscovery.Catalog"/>, because reading it signs this node's entry again if a group was just opened.</remarks>
     public SignedPeerEntry? FindPeerEntry(PeerId peer) => Discovery.Driver.State.GetSigned(peer, Discovery.Driver.WallMs);
-
-    /// <summary>Collects the settings that decide whether a group may start empty.</summary>
-    public NameDeclaration Declare(GroupOptions group) => new()
-    {
-        AllowsEmptyStart = group.AllowEmptyStart,
-        StrictnessLevel = Policy.StrictnessLevel,
-        HasSafeDefaults = Policy.IsStrict,
-        HasClusterId = ClusterId is not null,
-        RequiresQuorum = group.Safety != Safety.Available,
-        IsHosted = group is { IsHosted: true, Name: not null },
-        IsMigrating = group.IsMigrationSource || group.Migration is not null,
-    };
 }

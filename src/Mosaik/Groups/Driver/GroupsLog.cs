@@ -280,16 +280,6 @@ internal static partial class GroupsLog
         + "would go unnoticed. Implement IStateChecksum.")]
     public static partial void StatesAreNotCompared(ILogger logger, GroupId group);
 
-    [LoggerMessage(9271, LogLevel.Warning,
-        "Group {Group:N}: a snapshot is loaded into a state machine that already has a state. If Load only adds to that state, this member's "
-        + "results can be wrong. Test Load with StateMachineAssert, or set StrictnessLevel to 1, which loads into a new instance from the factory.")]
-    public static partial void LoadsIntoUsedMachine(ILogger logger, GroupId group);
-
-    [LoggerMessage(9274, LogLevel.Warning,
-        "Group {Group:N}: the state machine is replaced with a new instance from the factory, because Load has failed or has left a state of "
-        + "another size than the snapshot. A reference to the earlier instance sees no further changes. Subscribe to the instance inside the factory.")]
-    public static partial void ReplacesUsedMachine(ILogger logger, GroupId group);
-
     [LoggerMessage(9272, LogLevel.Warning,
         "Group {Group:N}: a snapshot exceeds {Bytes} bytes, so the group pauses to copy it to a temporary file, or into memory if that file fails. "
         + "Return chunks that later commands cannot change, and set HasImmutablePieces.")]
@@ -299,11 +289,6 @@ internal static partial class GroupsLog
         "Group {Group:N}: the state has {Bytes} bytes of JSON, and the heap has no room for a copy. Whenever that room is missing, snapshots are saved "
         + "without verification, and this member is not compared with the others. Raise the memory limit, or write the snapshots by hand.")]
     public static partial void StateIsNotVerified(ILogger logger, GroupId group, long bytes);
-
-    [LoggerMessage(9273, LogLevel.Warning,
-        "Group {Group:N}: an immutable collection in a query result of type {Type} is not copied, although its elements have read-only views "
-        + "such as IReadOnlyList<T>. If Apply modifies what they show, the result changes. Use immutable types for them, or set StrictnessLevel to 1, which copies them.")]
-    public static partial void QueryResultIsShared(ILogger logger, GroupId group, string type);
 
     [LoggerMessage(9443, LogLevel.Information, "Group {Group:N}: this node has replaced its state with the state of {Source:N}, as an operator requested.")]
     public static partial void StateRepaired(ILogger logger, GroupId group, PeerId source);

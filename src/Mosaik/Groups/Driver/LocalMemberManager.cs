@@ -208,7 +208,7 @@ internal sealed class LocalMemberManager(
             var unopened = (_definitions.Scan?.UnopenedGroups ?? []).Where(record => isEmpty || record.Relation != NameRelation.DroppedName);
             context.NodeContext.Storage?.RememberRenames(unopened);
             context.UnopenedData.Track(
-                DataPlace.Disk, () => NameCore.Decide(context.Definition.Declaration, unopened.Where(record => record.Group is { } id && !registration.WasOpen(id))));
+                DataPlace.Disk, () => NameCore.Decide(context.Definition.AllowsEmptyStart, unopened.Where(record => record.Group is { } id && !registration.WasOpen(id))));
             return journal;
         }
         catch (StorageException error) when (error.Problem == StorageProblem.Full)

@@ -12,16 +12,6 @@ internal sealed record NodePolicy
     /// <summary>Whether the node refuses risky configurations that other nodes only warn about. The safe defaults set this property.</summary>
     public bool IsStrict { get; init; }
 
-    /// <summary>The node's <c>StrictnessLevel</c>. A check that only suspects a mistake warns, unless this level includes the check.</summary>
-    public int StrictnessLevel { get; init; }
-
-    public bool EnforcesLevel1 => StrictnessLevel >= 1;
-
-    public bool EnforcesLevel2 => StrictnessLevel >= 2;
-
-    /// <summary>Whether the node refuses a command or a snapshot of which it would skip a value.</summary>
-    public bool RefusesSkippedValues => StrictnessLevel >= UnknownPart.StrictnessLevel;
-
     /// <summary>The names of the groups and collections that the .NET host registers, or null without a host.</summary>
     public IReadOnlySet<string>? RegisteredNames { get; init; }
 

@@ -35,9 +35,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     private IBuiltInMachine<TCommand>? _builtIn;
     private GroupContext? _context;
     private ApplicationSnapshots? _applicationSnapshots; // null for a built-in data type, and without snapshots
-    private bool _hasReportedLazyResult, _hasReportedSharedCollection;
+    private bool _hasReportedLazyResult;
     private bool _splitsBatches;
-    private Action? _onSharedCollection; // null if query results share nothing that may be mutable
     private StateMachineUsage _usage; // detects an instance that is shared, or has state from an earlier group
     private TCommand[] _decodedCommands = []; // reused for each batch; stays unfilled for an in-place state machine
 
@@ -166,8 +165,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         _context = context;
         _usage.Loop = context.Loop;
         (CommandCodec as RoundTripVerifyingCodec<TCommand>)?.OnChange = context.NodeContext.ValueChanges.Report;
-        if (!context.NodeContext.Policy.EnforcesLevel1 && Machine is not ISnapshotable { TypedState: not null })
-            _onSharedCollection = () => ReportSharedCollection(context);
         context.ApplyWatchdog.StateMachineType = MachineType;
         context.ApplyWatchdog.IsBuiltIn = BuiltIn is not null;
         if (BuiltIn is null)
@@ -189,7 +186,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         Invariant.Holds(Loop is { IsCurrent: true });
         if (_builtIn is not null)
             return Machine.Query(query);
-        var result = QueryResultCopier.Copy(RunQuery(query), out var isComplete, _onSharedCollection);
+        var result = QueryResultCopier.Copy(RunQuery(query), out var isComplete);
         if (!isComplete && !_hasReportedLazyResult && _context is { } context)
             GroupsLog.QueryResultIsLazy(context.Logger, GroupId, typeof(TResult).GetDisplayName());
         _hasReportedLazyResult |= !isComplete;
@@ -436,12 +433,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         _usage.Loop = Loop;
         _usage.HasState |= hasState;
         return true;
-    }
-
-    private void ReportSharedCollection(GroupContext context)
-    {
-        if (!Interlocked.Exchange(ref _hasReportedSharedCollection, true))
-            GroupsLog.QueryResultIsShared(context.Logger, GroupId, typeof(TResult).GetDisplayName());
     }
 
     // Every query follows a call of IsStepOver, which has read the clock.

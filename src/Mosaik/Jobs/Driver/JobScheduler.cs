@@ -23,10 +23,7 @@ internal sealed class JobScheduler(JobDriver driver)
     // Planning visits every schedule, so it runs at these intervals instead of after every command.
     private const long MinIntervalMs = 20, MaxIntervalMs = 1000;
 
-    private const int MaxReportedAmbiguities = 100;
-
     private readonly Lock _lock = new();
-    private readonly HashSet<string> _reportedAmbiguities = new(StringComparer.Ordinal);
 
     // ApplicationTime is a test clock, and is normally null. It can jump, so Policy.ClampDelay shortens waits while it is set.
     private readonly ScheduleCore _core =
@@ -41,23 +38,6 @@ internal sealed class JobScheduler(JobDriver driver)
             lock (_lock)
                 return (_core.OverdueCount, _core.OverriddenCount);
         }
-    }
-
-    /// <summary>Warns once about each expression that another scheduler reads differently.</summary>
-    /// <exception cref="ArgumentException">The expression is ambiguous, and the node's strictness level is at least 1.</exception>
-    public void CheckDialect(CronSchedule cron)
-    {
-        if (cron.Ambiguity is not { } ambiguity)
-            return;
-        if (driver.Context.Policy.EnforcesLevel1)
-            throw new ArgumentException(ambiguity, nameof(cron));
-        lock (_lock)
-        {
-            if (_reportedAmbiguities.Count >= MaxReportedAmbiguities || !_reportedAmbiguities.Add(ambiguity))
-                return;
-        }
-
-        JobsLog.AmbiguousSchedule(driver.Logger, driver.Name, ambiguity);
     }
 
     /// <inheritdoc cref="ScheduleCore.Declare"/>

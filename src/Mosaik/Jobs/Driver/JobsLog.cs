@@ -81,7 +81,4 @@ internal static partial class JobsLog
         "The outbox of {Outbox} and the work queue {Queue} have different histories, because one of them was restored, recreated or copied. "
         + "Forwarding continues. A restored outbox repeats the jobs in its backup, and a restored queue lacks the jobs forwarded since its backup.")]
     public static partial void HistoriesDiffer(ILogger logger, string outbox, string queue);
-
-    [LoggerMessage(9161, LogLevel.Warning, "Work queue {Queue}: a recurring job may run at other times than intended. {Problem}")]
-    public static partial void AmbiguousSchedule(ILogger logger, string queue, string problem);
 }

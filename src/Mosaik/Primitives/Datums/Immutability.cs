@@ -1,4 +1,3 @@
-using System.Collections.ObjectModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
@@ -10,35 +9,19 @@ internal static class Immutability
 {
     private const BindingFlags DeclaredFields = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
-    private static readonly Type[] ReadOnlyViews =
-    [
-        typeof(IReadOnlyCollection<>), typeof(IReadOnlyList<>), typeof(IReadOnlySet<>), typeof(IReadOnlyDictionary<,>), typeof(ReadOnlyMemory<>),
-        typeof(ReadOnlyCollection<>), typeof(ReadOnlySet<>), typeof(ReadOnlyDictionary<,>),
-    ];
-
     /// <summary>Whether nothing that is reachable from a value of the type can be modified. The result is false in case of doubt.</summary>
-    public static bool IsImmutable(Type type) => IsImmutable(type, [], trustsViews: false);
-
-    /// <summary>
-    /// Whether the type is an immutable collection through which no element can be modified. An element may have a read-only view, such as
-    /// an <see cref="IReadOnlyList{T}"/>, whose owner could still modify it.
-    /// </summary>
-    public static bool IsReadOnlyCollection(Type type) => (IsImmutableCollection(type) || IsFrozenCollection(type)) && IsImmutable(type, [], trustsViews: true);
+    public static bool IsImmutable(Type type) => IsImmutable(type, []);
 
     private static bool IsImmutableCollection(Type type) => type is { Namespace: "System.Collections.Immutable", IsNested: false };
 
-    private static bool IsFrozenCollection(Type type) => type.Namespace == "System.Collections.Frozen" && type.IsClass;
-
-    private static bool IsReadOnlyView(Type type) => type.IsGenericType && ReadOnlyViews.Contains(type.GetGenericTypeDefinition());
-
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Trimming removes only unused fields, and Native AOT does not reach the call.")]
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Trimming removes only unused fields, and Native AOT does not reach the call.")]
-    private static bool IsImmutable(Type type, HashSet<Type> visitedTypes, bool trustsViews)
+    private static bool IsImmutable(Type type, HashSet<Type> visitedTypes)
     {
         if (type.IsPrimitive || type == typeof(string) || type == typeof(Uri) || !visitedTypes.Add(type))
             return true;
-        if (IsImmutableCollection(type) || (trustsViews && (IsFrozenCollection(type) || IsReadOnlyView(type))))
-            return type.GenericTypeArguments.All(argument => IsImmutable(argument, visitedTypes, trustsViews));
+        if (IsImmutableCollection(type))
+            return type.GenericTypeArguments.All(argument => IsImmutable(argument, visitedTypes));
 
         // Arrays are mutable. Fields cannot be checked reliably under Native AOT, or if the value may belong to a subclass.
         if (type.IsArray || type.IsAbstract || type == typeof(object) || !RuntimeFeature.IsDynamicCodeSupported || DeclaresSubclasses(type))
@@ -46,7 +29,7 @@ internal static class Immutability
         for (var currentType = type; currentType is not null; currentType = currentType.BaseType)
         {
             // Every reader gets its own copy of a struct, so the fields of a struct may be writable.
-            if (!currentType.GetFields(DeclaredFields).All(field => (field.IsInitOnly || type.IsValueType) && IsImmutable(field.FieldType, visitedTypes, trustsViews)))
+            if (!currentType.GetFields(DeclaredFields).All(field => (field.IsInitOnly || type.IsValueType) && IsImmutable(field.FieldType, visitedTypes)))
                 return false;
         }
 

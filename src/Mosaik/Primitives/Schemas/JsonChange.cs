@@ -8,17 +8,11 @@ namespace Mosaik.Primitives;
 /// <param name="Fix">A sentence without its period.</param>
 internal sealed record JsonChange(JsonChangeKind Kind, string Cause, string Fix)
 {
-    /// <summary>The strictness level that refuses a change which no stored row has proven to be a mistake.</summary>
-    public const int StrictnessLevel = 2;
-
     /// <summary>A place at which an affected value has something, or null.</summary>
     public JsonPlace? Present { get; init; }
 
     /// <summary>A property that an affected value lacks, or null.</summary>
     public JsonPlace? Absent { get; init; }
-
-    /// <summary>Whether an affected value proves a mistake. Otherwise the application may intend the effect.</summary>
-    public bool IsProvable { get; init; }
 
     /// <summary>Whether the schemas give no reason to expect an affected value, so that the change matters only if such a value is found.</summary>
     public bool NeedsValue { get; init; }

@@ -120,22 +120,21 @@ internal sealed class JsonCompatibility
         {
             Add(
                 JsonChangeKind.VaryingDefault, $"The default of {read.Path} is not constant, so a value without it would change from read to read",
-                "Remove the initializer, and assign the property where you create the value", isProvable: read.Default == JsonDefaults.Varying);
+                "Remove the initializer, and assign the property where you create the value");
         }
         else if (read.Default == JsonDefaults.ForbiddenNull && isNew)
         {
-            Add(JsonChangeKind.ForbiddenNull, $"The other release lacks {read.Path}, which would be null", "Make it nullable or give it a default", isProvable: false);
+            Add(JsonChangeKind.ForbiddenNull, $"The other release lacks {read.Path}, which would be null", "Make it nullable or give it a default");
         }
         else if (written is not null && JsonDefaults.IsLiteral(read.Default) && JsonDefaults.IsLiteral(written.Default) && read.UsesNames == written.UsesNames && !AreEqual(read.Default, written.Default))
         {
-            // Null contradicts no other default: it tells its program that the value is missing.
             Add(
                 JsonChangeKind.ChangedDefault, $"The default of {read.Path} has changed from {written.Default} to {read.Default}, which changes each value without it",
-                $"Keep the default until you {Backfill}", isProvable: read.Default != "null" && written.Default != "null");
+                $"Keep the default until you {Backfill}");
         }
 
-        void Add(JsonChangeKind kind, string cause, string fix, bool isProvable = true) =>
-            _changes.Add(new(kind, cause, $"{fix}, {GetOverride(read)}") { Absent = read, IsProvable = isProvable, NeedsValue = !isNew });
+        void Add(JsonChangeKind kind, string cause, string fix) =>
+            _changes.Add(new(kind, cause, $"{fix}, {GetOverride(read)}") { Absent = read, NeedsValue = !isNew });
     }
 
     private void FindLostPlaces(JsonSchema[] between)
@@ -185,5 +184,5 @@ internal sealed class JsonCompatibility
     }
 
     private void AddUnreadable(JsonPlace written, string cause, string fix) =>
-        _changes.Add(new(JsonChangeKind.Unreadable, cause, $"{fix}, {GetOverride(written)}") { Present = written, IsProvable = true });
+        _changes.Add(new(JsonChangeKind.Unreadable, cause, $"{fix}, {GetOverride(written)}") { Present = written });
 }

@@ -63,11 +63,6 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
             && (written.TypeName, reader.Find(written.Path)?.TypeName) is ("Double" or "Decimal", "Single" or "Half") or ("Single", "Half"));
     }
 
-    /// <summary>
-    /// Whether a schema's release is certainly new. A library that recorded no history may have run any program, so its successor is not.
-    /// </summary>
-    public bool IsNewRelease(Layout schema) => !schemas.Contains(schema) && JsonLayout.HasDefaults(current);
-
     public JsonHistory Merge(JsonHistory? other, bool isOtherNewer) => other is null || other.Schemas.All(schemas.Contains)
         ? this
         : new([.. isOtherNewer ? schemas.Union(other.Schemas) : other.Schemas.Union(schemas)], current);
@@ -93,7 +88,7 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
         if (schema.Equals(current))
             return [];
         var (reader, writers) = (JsonSchema.FromLayout(schema), schemas.Select(JsonSchema.FromLayout).ToArray());
-        var (isRollback, isNew, hasUnknownPast) = (schemas.Contains(schema), IsNewRelease(schema), !schemas.All(JsonLayout.HasDefaults));
+        var (isRollback, hasUnknownPast) = (schemas.Contains(schema), !schemas.All(JsonLayout.HasDefaults));
         var running = writers[schemas.IndexOf(current)];
         List<JsonChange> changes = [];
         foreach (var i in Enumerable.Range(0, schemas.Length).Reverse().OrderByDescending(i => schemas[i].Equals(current)))
@@ -103,16 +98,17 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
             var accepted = new Lazy<HashSet<string>>(() => [.. between.SelectMany(later => JsonCompatibility.GetCauses(later, writers[i]))]);
             foreach (var change in JsonCompatibility.Compare(reader, writers[i], between).Where(change => isRunning || change.Kind != JsonChangeKind.RemovedRequired))
             {
+                if (MayVaryAlready(change, running))
+                    continue;
                 if (!isRollback && change is { Kind: JsonChangeKind.Renamed or JsonChangeKind.Moved, Present: { } lost } && running.HasDropped(lost, reader.IgnoresCase))
                 {
                     // The running release has returned to an earlier schema, which may have been a rollback or a deliberate removal.
-                    changes.Add(change with { IsProvable = false, NeedsValue = true });
+                    changes.Add(change with { NeedsValue = true });
                 }
                 else if (!isRollback && !accepted.Value.Contains(change.Cause))
                 {
                     changes.Add(change with
                     {
-                        IsProvable = change.IsProvable && isNew && !MayVaryAlready(change, running),
                         IsOngoing = isRunning && !change.NeedsValue,
                         NeedsValue = change is { NeedsValue: true, Absent: { } absent } && !hasUnknownPast && !Array.Exists(writers, writer => writer.Lacks(absent, reader.IgnoresCase)),
                     });
@@ -120,12 +116,12 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
                 else if (change.Kind is JsonChangeKind.Unreadable or JsonChangeKind.VaryingDefault)
                 {
                     // The change has been deployed before, but a rollback may have written affected values since.
-                    changes.Add(change with { IsProvable = false, NeedsValue = true });
+                    changes.Add(change with { NeedsValue = true });
                 }
             }
         }
 
-        return [.. changes.OrderBy(static change => change.NeedsValue).DistinctBy(static change => (change.Cause, change.IsProvable))];
+        return [.. changes.OrderBy(static change => change.NeedsValue).DistinctBy(static change => change.Cause)];
     }
 
     // A default from a coarse clock or a random number may look constant at one start of a program, and vary at the next.

@@ -65,7 +65,7 @@ internal static class DirectoryScanner
     public static bool HasEntries(NodeDataDirectory dataDirectory, GroupId id, GroupFile file) =>
         DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{id}"), file).HasEntries;
 
-    private static bool IsConflict(GroupContext context, NameRelation relation) => context.Definition.Judge(relation, DataPlace.Disk) == NameAnswer.Conflict;
+    private static bool IsConflict(GroupContext context, NameRelation relation) => context.Definition.Judge(relation) == NameAnswer.Conflict;
 
     /// <summary>Finds the stored groups that are not open and may be related. The record is null for a group that only shares the key, and has no data.</summary>
     private static List<(GroupId Id, GroupFile File, NameRecord? Record)> FindRelated(
@@ -76,10 +76,8 @@ internal static class DirectoryScanner
             file => LacksSecret(context, file) || file.KeyFingerprint == metadata.KeyFingerprint || HasSameName(file, metadata)
                 || MayHaveOtherSignature(context, file, metadata),
             earlierListings);
-
-        // A name can have thousands of secrets, and a few are enough for a report.
-        if (context.Options.Collection is not null && context.Definition.Judge(NameRelation.OtherSecret, DataPlace.Disk) is not NameAnswer.New and var answer)
-            files.AddRange(dataDirectory.GroupFiles.Find(file => HasOtherSecret(file, metadata), earlierListings, answer == NameAnswer.Conflict ? int.MaxValue : MaxUnopenedGroups));
+        if (context.Options.Collection is not null && !context.Definition.AllowsEmptyStart)
+            files.AddRange(dataDirectory.GroupFiles.Find(file => HasOtherSecret(file, metadata), earlierListings));
         files.RemoveAll(r => localGroups.IsOpen(r.Id));
         if (context.Migrator is { } migrator) // the source's own scan handles its directories from other safety modes
             files.RemoveAll(r => IsSameGroup(migrator.SourceIdWithoutSafety, r.Id, r.File));
@@ -146,7 +144,7 @@ internal static class DirectoryScanner
         {
             if (record is null || (record.Relation == NameRelation.SameName && context.Variants is null) || !MayBeWritten(file))
                 continue;
-            var answer = context.Definition.Judge(record.Relation, DataPlace.Disk);
+            var answer = context.Definition.Judge(record.Relation);
             if ((answer == NameAnswer.Conflict || (answer == NameAnswer.LeftBehind && unopened.Count < MaxUnopenedGroups)) && HasEntries(dataDirectory, id, file))
                 unopened.Add(record);
         }

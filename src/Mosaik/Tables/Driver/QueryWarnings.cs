@@ -3,10 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tables.Driver;
 
-/// <summary>Reports the suspected mistakes in the queries of one table or index, each once. Strictness level 2 refuses some of them.</summary>
+/// <summary>Refuses the queries of one table or index that would disagree with LINQ, and warns once about those that may.</summary>
 internal sealed class QueryWarnings(GroupsContext context, StoreId store)
 {
-    private bool _hasWarnedOfTime, _hasWarnedOfOrder; // a race only repeats a warning
+    private bool _hasWarnedOfTime;
 
     public bool HasWarnedOfPrefix { get; private set; }
 
@@ -18,14 +18,18 @@ internal sealed class QueryWarnings(GroupsContext context, StoreId store)
         $"{place} converts a local DateTime to UTC, and takes an unspecified DateTime as UTC, whereas C# ignores the kind. Use UTC times or DateTimeOffset "
         + "in rows and queries";
 
-    public void OnLocalTime(string place) => Report(ref _hasWarnedOfTime, place, DescribeLocalTime);
+    public void OnLocalTime(string place) => throw Refuse(DescribeLocalTime(place));
 
-    // No level refuses this write, because a released level cannot gain a check.
-    public void OnMixedUniqueTimes(string index) => Warn(ref _hasWarnedOfTime, $"the unique index {index} admits two times that are equal in C#: it", DescribeLocalTime);
+    // This is only a warning, because the table may already have such rows, and they must stay writable.
+    public void OnMixedUniqueTimes(string index)
+    {
+        if (!Interlocked.Exchange(ref _hasWarnedOfTime, true))
+            TablesLog.QueryMayDisagree(context.Logger, store, DescribeLocalTime($"the unique index {index} admits two times that are equal in C#: it"));
+    }
 
-    public void OnWrongOrder(string index) => Report(ref _hasWarnedOfOrder, index, DescribeOrder);
+    public void OnWrongOrder(string index) => throw Refuse(DescribeOrder(index));
 
-    // No level refuses this query, because a correct program can ask for "ann", who has no rows, while "anna" has some.
+    // This is only a warning, because a correct program can ask for "ann", who has no rows, while "anna" has some.
     public void OnPartialString(string index)
     {
         HasWarnedOfPrefix = true;
@@ -33,20 +37,4 @@ internal sealed class QueryWarnings(GroupsContext context, StoreId store)
     }
 
     public InvalidOperationException Refuse(string reason) => new($"The table {store:N} cannot answer this call, because {reason}.");
-
-    private void Report(ref bool hasWarned, string subject, Func<string, string> describe)
-    {
-        if (context.Policy.EnforcesLevel2)
-            throw Refuse(describe(subject));
-        Warn(ref hasWarned, subject, describe);
-    }
-
-    private void Warn(ref bool hasWarned, string subject, Func<string, string> describe)
-    {
-        if (hasWarned)
-            return;
-        hasWarned = true;
-        var reason = describe(subject);
-        TablesLog.QueryMayDisagree(context.Logger, store, reason);
-    }
 }

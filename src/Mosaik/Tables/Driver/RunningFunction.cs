@@ -2,7 +2,6 @@ using System.Runtime.ExceptionServices;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Driver;
 using Mosaik.Tables.Protocol;
-using Mosaik.Tables.Protocol.Databases;
 using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
@@ -13,10 +12,9 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 /// <remarks>
 /// An <c>async void</c> method, such as an async lambda that was converted to an <see cref="Action"/>, reports its start and its end to the
-/// synchronization context. That reveals the method behind any number of wrappers. An unfinished method fails the transaction only if the
-/// method itself has written, because the commit could have half of its writes. Any other method may be harmless, such as one that logs.
+/// synchronization context. That reveals the method behind any number of wrappers. An unfinished method fails the transaction.
 /// </remarks>
-internal sealed class RunningFunction(TransactionAttempt attempt, TableDriver driver, GroupQuota group, TaskScheduler scheduler, bool refusesSuspicions)
+internal sealed class RunningFunction(TransactionAttempt attempt, TableDriver driver, GroupQuota group, TaskScheduler scheduler)
     : SynchronizationContext, IGuardedFunction
 {
     private readonly SynchronizationContext? _outerContext = Current;
@@ -133,12 +131,5 @@ internal sealed class RunningFunction(TransactionAttempt attempt, TableDriver dr
         _visibleWrite.Value = _lastWrite = write;
     }
 
-    // Released programs make these calls in the transactions of standalone tables.
-    private void OnBypassed(MistakeKind kind)
-    {
-        var mistake = new TransactionMistake(kind, _attempt.Store);
-        if (refusesSuspicions || _attempt.CommittedState is DatabaseState)
-            throw (_violation = mistake).ToException();
-        _attempt.Suspect(mistake);
-    }
+    private void OnBypassed(MistakeKind kind) => throw (_violation = new(kind, _attempt.Store)).ToException();
 }

@@ -326,7 +326,7 @@ internal sealed class TableDriver
         if (!ImmutableInterlocked.Update(ref _reportedMistakes, static (reported, added) => reported.Add(added), mistake))
             return;
         var (problem, fix) = mistake.Describe();
-        TablesLog.SuspectedMistake(_logger, _instance.StoreId, problem, mistake.IsRefusable ? $"{fix} With StrictnessLevel 2, such a transaction fails." : fix);
+        TablesLog.SuspectedMistake(_logger, _instance.StoreId, problem, fix);
     }
 
     private void ReplaceCore(TableCore core)

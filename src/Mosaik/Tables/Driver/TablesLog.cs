@@ -32,11 +32,7 @@ internal static partial class TablesLog
     [LoggerMessage(5605, LogLevel.Warning, "Database '{Store:N}': lookups can miss rows, because {Reason}.")]
     public static partial void IndexMissesRow(ILogger logger, StoreId store, string reason);
 
-    [LoggerMessage(5700, LogLevel.Warning, "Database '{Store:N}': this release may misread rows, because {Reason}. StrictnessLevel 2 refuses such a release.")]
-    public static partial void TypeChanged(ILogger logger, StoreId store, string reason);
-
-    [LoggerMessage(5860, LogLevel.Warning, "Table '{Store:N}': a query can give other rows or another order than LINQ, because {Reason}. "
-        + "StrictnessLevel 2 refuses such queries.")]
+    [LoggerMessage(5860, LogLevel.Warning, "Table '{Store:N}': a query can give other rows or another order than LINQ, because {Reason}.")]
     public static partial void QueryMayDisagree(ILogger logger, StoreId store, string reason);
 
     [LoggerMessage(5861, LogLevel.Warning, "Table '{Store:N}': StartingWith found no row in the index {Index}, although a longer string starts with its argument. "

@@ -8,14 +8,12 @@ namespace Mosaik.Tables.Driver;
 // Runs a function together with the checks for its mistakes (TransactionMistake). The returned attempt is not closed yet.
 internal sealed partial class TransactionRunner
 {
-    private bool RefusesSuspicions => context.Policy.EnforcesLevel2;
-
     private (TransactionAttempt Attempt, ExceptionDispatchInfo? Failure) RunChecked(Action<TransactionAttempt> function, TableState state, RowOverlay? pending)
     {
         var attempt = new TransactionAttempt(state, view.StoreId, maxCommandBytes, pending);
         try
         {
-            new RunningFunction(attempt, driver, Instance.Group.Quota, context.Scheduler, RefusesSuspicions).Run(function);
+            new RunningFunction(attempt, driver, Instance.Group.Quota, context.Scheduler).Run(function);
             attempt.Check();
         }
         catch (Exception error) when (error is not (TableLimitException or OutOfMemoryException))
@@ -23,7 +21,7 @@ internal sealed partial class TransactionRunner
             return (attempt, ExceptionDispatchInfo.Capture(error));
         }
 
-        if (RefusesSuspicions && attempt.Suspicions?.Find(static mistake => mistake.IsRefusable) is { } first)
+        if (attempt.Suspicions?.Find(static mistake => mistake.IsRefusable) is { } first)
             return (attempt, ExceptionDispatchInfo.Capture(first.ToException()));
         attempt.Suspicions?.ForEach(driver.WarnOfMistake);
         return (attempt, null);

@@ -13,9 +13,6 @@ internal sealed partial class TransactionAttempt
     private ValueTracker? _values;
     private LostUpdateDetector? _lostUpdates;
 
-    /// <summary>Whether a modification that no write contains fails the attempt. Otherwise it is only suspected.</summary>
-    public bool RefusesUnsavedChanges { get; set; }
-
     /// <summary>Observes each write of the function, or is null.</summary>
     public Action? OnWrite { get; set; }
 
@@ -100,7 +97,7 @@ internal sealed partial class TransactionAttempt
     public void Check()
     {
         if (_values?.FindUnsavedChange() is { } change)
-            Suspect(RefusesUnsavedChanges ? throw change.ToException() : change);
+            throw change.ToException();
         if (_lostUpdates?.FindLostUpdate(_values) is { } lostUpdate)
             Suspect(lostUpdate);
     }

@@ -4,13 +4,13 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>
 /// A way in which a transaction's function can get another result than the same code on plain dictionaries (docs/guides/tables.md#rules-for-the-function).
-/// Correct programs make the same calls, so most mistakes are only suspected. Such a mistake is a warning, or fails the transaction at strictness level 2.
+/// The mistake fails the transaction, and its message names the code to write instead.
 /// </summary>
 /// <param name="Kind">The mistake.</param>
 /// <param name="Store">The table, or the database if the table is unknown.</param>
 internal sealed record TransactionMistake(MistakeKind Kind, StoreId Store)
 {
-    /// <summary>Whether level 2 refuses the mistake. A released level cannot gain a check.</summary>
+    /// <summary>False if a computed property that varies can have caused the observation, so that it is only a warning.</summary>
     public bool IsRefusable => Kind != MistakeKind.LikelyUnsavedChange;
 
     /// <summary>What the function did, as the predicate of a sentence, and what it should do instead.</summary>

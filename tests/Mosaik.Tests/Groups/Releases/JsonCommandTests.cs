@@ -28,16 +28,14 @@ public sealed class JsonCommandTests : IDisposable
 
     public void Dispose() => _stored.Dispose();
 
-    [Theory]
-    [InlineData(0, false), InlineData(2, false), InlineData(2, true), InlineData(3, false), InlineData(3, true)]
-    public void A_release_whose_additions_were_never_used_is_rolled_back(int level, bool losesDisk) => _stored.Run(async () =>
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_release_whose_additions_were_never_used_is_rolled_back(bool losesDisk) => _stored.Run(async () =>
     {
-        await StartAsync(level);
+        await StartAsync();
         await (await DeployAsync<NewCommand>(_hosts))[0].ExecuteAsync(new NewCommand.Deposit(1), Retries);
         if (losesDisk)
             await ReplaceDiskAsync(_hosts[0]);
         await AssertBalancesAsync(101, await DeployAsync<OldCommand>(_hosts));
-        Assert.DoesNotContain(_hosts.SelectMany(static host => host.Log.Lines), static line => line.Id is 4274 or 4275 or 5701);
 
         // The members remember the other release, but no longer check their commands.
         Assert.All(_hosts, static host => Assert.True(host.Node.Groups.Drivers.Single().Context.Layouts is { MaySkipValues: false, Members.All: [] }));
@@ -49,7 +47,7 @@ public sealed class JsonCommandTests : IDisposable
     [Theory, InlineData(0, true), InlineData(1, true), InlineData(1, false), InlineData(3, false)]
     public void A_new_subclass_is_refused_until_all_members_know_it(int sender, bool isNewReleaseLeading) => _stored.Run(async () =>
     {
-        await StartAsync(level: 0, count: 4);
+        await StartAsync(count: 4);
         var old = await DeployAsync<OldCommand>(_hosts[2]);
         var groups = await DeployAsync<NewCommand>(_hosts[0], _hosts[1], _hosts[3]);
         await LeadAsync(_hosts[isNewReleaseLeading ? 0 : 2]);
@@ -70,36 +68,27 @@ public sealed class JsonCommandTests : IDisposable
     [Fact]
     public void A_call_that_precedes_the_first_connection_is_refused_too() => _stored.Run(async () =>
     {
-        await StartAsync(level: 0);
+        await StartAsync();
         var group = await RestartAsync<NewCommand>(_hosts[0]);
         await AssertPendingAsync(group.ExecuteAsync(new NewCommand.Refund(5), Retries).AsTask(), "the subclass Refund");
     });
 
-    [Theory]
-    [InlineData(2, 2, false), InlineData(3, 3, true), InlineData(3, 0, true), InlineData(0, 3, true)]
-    public void A_value_that_a_member_would_skip_warns_or_is_refused(int senderLevel, int memberLevel, bool isRefused) => _stored.Run(async () =>
+    [Fact]
+    public void A_value_that_a_member_would_skip_is_refused() => _stored.Run(async () =>
     {
-        await StartAsync(memberLevel);
-        _hosts[0].StrictnessLevel = senderLevel;
+        await StartAsync();
         var group = (await DeployAsync<NewCommand>(_hosts[0]))[0];
         await group.ExecuteAsync(new NewCommand.Deposit(1), Retries);
-        Assert.DoesNotContain(_hosts[0].Log.Lines, static line => line.Id == 4274);
-        for (var i = 0; i < 2; i++)
-        {
-            var call = group.ExecuteAsync(new NewCommand.Deposit(1, Factor: 2)).AsTask();
-            await (isRefused ? AssertPendingAsync(call, "does not know Deposit.Factor") : call);
-        }
-
-        await AssertBalancesAsync(isRefused ? 101 : 105, group);
-        Assert.Equal(isRefused ? 0 : 1, _hosts[0].Log.Lines.Count(static line => line.Id == 4274 && line.Text.Contains("Deposit.Factor", StringComparison.Ordinal)));
+        await AssertPendingAsync(group.ExecuteAsync(new NewCommand.Deposit(1, Factor: 2)).AsTask(), "does not know Deposit.Factor");
+        await AssertBalancesAsync(101, group);
     });
 
     [Theory]
-    [InlineData(0, "rollback", true), InlineData(2, "rollback", true), InlineData(2, "new disk", true), InlineData(2, "absence", true)]
-    [InlineData(3, "rollback", false), InlineData(3, "new disk", false), InlineData(3, "absence", false)]
-    public void An_old_replica_stays_unready_after_an_addition_was_used(int level, string cause, bool isSubclass) => _stored.Run(async () =>
+    [InlineData("rollback", true), InlineData("new disk", true), InlineData("absence", true)]
+    [InlineData("rollback", false), InlineData("new disk", false), InlineData("absence", false)]
+    public void An_old_replica_stays_unready_after_an_addition_was_used(string cause, bool isSubclass) => _stored.Run(async () =>
     {
-        await StartAsync(level);
+        await StartAsync();
         if (cause == "absence")
             await _stored.CutPowerAsync(_hosts[2]);
         var groups = await DeployAsync<NewCommand>(cause == "absence" ? _hosts[..2] : _hosts);
@@ -118,18 +107,9 @@ public sealed class JsonCommandTests : IDisposable
     });
 
     [Fact]
-    public void A_rollback_that_skips_a_value_only_warns_below_level_3() => _stored.Run(async () =>
-    {
-        await StartAsync(level: 2);
-        await (await DeployAsync<NewCommand>(_hosts))[0].ExecuteAsync(new NewCommand.Deposit(1, Factor: 2), Retries);
-        await AssertBalancesAsync(101, await DeployAsync<OldCommand>(_hosts[0]));
-        Assert.Single(_hosts[0].Log.Lines, static line => line.Id == 4275);
-    });
-
-    [Fact]
     public void A_rollback_that_would_round_a_number_is_refused() => _stored.Run(async () =>
     {
-        await StartAsync(level: 2);
+        await StartAsync();
         await DeployAsync<NarrowCommand>(_hosts);
         await (await DeployAsync<WideCommand>(_hosts))[0].ExecuteAsync(new WideCommand.Deposit(0, 16_777_217), Retries);
         await RestartAsync<NarrowCommand>(_hosts[2]);
@@ -141,7 +121,7 @@ public sealed class JsonCommandTests : IDisposable
     [Fact]
     public void A_leader_keeps_out_a_command_whose_sender_has_not_checked_it() => _stored.Run(async () =>
     {
-        await StartAsync(level: 0, count: 4);
+        await StartAsync(count: 4);
         _earlierLibraries.Add(_hosts[3]);
         var groups = await DeployAsync<NewCommand>(_hosts[0], _hosts[3]);
         await LeadAsync(_hosts[0]);
@@ -155,7 +135,7 @@ public sealed class JsonCommandTests : IDisposable
     [Theory, InlineData(false), InlineData(true)]
     public void An_upgrade_and_a_downgrade_of_the_library_refuse_no_unchanged_program(bool losesDisks) => _stored.Run(async () =>
     {
-        await StartAsync(level: 2, isEarlierLibrary: true);
+        await StartAsync(isEarlierLibrary: true);
         await (await DeployAsync<NewCommand>(_hosts))[0].ExecuteAsync(new NewCommand.Refund(5), Retries);
         var balance = 95;
         foreach (var host in _hosts.Concat(_hosts))
@@ -168,14 +148,12 @@ public sealed class JsonCommandTests : IDisposable
             await group.ExecuteManyAsync([new NewCommand.Refund(1), new NewCommand.Deposit(1, Factor: 2)], Retries);
             await AssertBalancesAsync(++balance, group);
         }
-
-        Assert.DoesNotContain(_hosts.SelectMany(static host => host.Log.Lines), static line => line.Id is 4274 or 4275 or 5701);
     });
 
     [Fact]
     public void A_release_that_also_upgrades_the_library_is_held_back_and_rolled_back() => _stored.Run(async () =>
     {
-        await StartAsync(level: 2, isEarlierLibrary: true);
+        await StartAsync(isEarlierLibrary: true);
         _earlierLibraries.Clear();
         var canary = (await DeployAsync<NewCommand>(_hosts[0]))[0];
         await AssertPendingAsync(canary.ExecuteAsync(new NewCommand.Refund(5)).AsTask(), "the subclass Refund");
@@ -184,14 +162,13 @@ public sealed class JsonCommandTests : IDisposable
         await AssertBalancesAsync(101, await DeployAsync<OldCommand>(_hosts));
     });
 
-    [Theory]
-    [InlineData(2, false), InlineData(2, true), InlineData(3, false), InlineData(3, true)]
-    public void The_old_release_restores_a_backup_unless_an_addition_was_used(int level, bool isUsed)
+    [Theory, InlineData(false), InlineData(true)]
+    public void The_old_release_restores_a_backup_unless_an_addition_was_used(bool isUsed)
     {
         var store = Directory.CreateTempSubdirectory();
         var data = Directory.CreateTempSubdirectory();
         using var world = new SimulatedWorld();
-        var options = new NetworkOptions { Replicas = 1, Format = DatumFormat.Json(), StrictnessLevel = level, Backup = new Uri(store.FullName).AbsoluteUri };
+        var options = new NetworkOptions { Replicas = 1, Format = DatumFormat.Json(), Backup = new Uri(store.FullName).AbsoluteUri };
         var stored = options with { DataDirectory = data.FullName, SecretKey = SecretKey.FromText("the stored node") };
         try
         {
@@ -227,30 +204,28 @@ public sealed class JsonCommandTests : IDisposable
         }
     }
 
-    [Theory]
-    [InlineData(3, 0, true), InlineData(3, 5, false), InlineData(2, 5, true)]
-    public void A_snapshot_with_a_used_property_stops_an_old_replica_at_level_3(int level, int held, bool isReady) => _stored.Run(async () =>
+    [Theory, InlineData(0, true), InlineData(5, false)]
+    public void A_snapshot_with_a_used_property_stops_an_old_replica(int held, bool isReady) => _stored.Run(async () =>
     {
         _hosts = await _stored.StartAsync(3);
         var groups = new List<Group<int, Unit, int>>();
         foreach (var host in _hosts)
-            groups.Add(await JoinAsync(host, 3, () => new Holds<NewState>(new(), static (state, amount) => state.Held += amount)));
+            groups.Add(await JoinAsync(host, () => new Holds<NewState>(new(), static (state, amount) => state.Held += amount)));
         await groups[0].ExecuteAsync(held, Retries);
         for (var i = 0; i < 100; i++)
             await groups[0].ExecuteAsync(0);
-        await JoinAsync(_hosts[2], level, () => new Holds<OldState>(new(), static (_, _) => { }));
+        await JoinAsync(_hosts[2], () => new Holds<OldState>(new(), static (_, _) => { }));
         await World.DelayAsync(20);
         if (!isReady)
             AssertStopped(_hosts[2].Node, "its snapshot uses NewState.Held");
-        Assert.Equal((isReady, level < 3), (_hosts[2].Node.CheckReadiness().IsReady, _hosts[2].Log.Lines.Exists(static line => line.Id == 4275)));
+        Assert.Equal(isReady, _hosts[2].Node.CheckReadiness().IsReady);
 
-        await JoinAsync(_hosts[2], level, () => new Holds<DiscardingState>(new(), static (_, _) => { }));
+        await JoinAsync(_hosts[2], () => new Holds<DiscardingState>(new(), static (_, _) => { }));
         await UntilReadyAsync(_hosts[2]);
 
-        async Task<Group<int, Unit, int>> JoinAsync(Host host, int strictness, Func<IStateMachine<int, Unit, int>> create)
+        async Task<Group<int, Unit, int>> JoinAsync(Host host, Func<IStateMachine<int, Unit, int>> create)
         {
             await _stored.StopAsync(host);
-            host.StrictnessLevel = strictness;
             await _stored.StartAsync(host);
             return host.Node.Groups.Join(StoredWorld.Key, create, GroupOptions.Replicas(3));
         }
@@ -276,17 +251,13 @@ public sealed class JsonCommandTests : IDisposable
             Assert.Equal(balance, (await group.QueryAsync(default)).Result);
     }
 
-    private async Task StartAsync(int level, int count = 3, bool isEarlierLibrary = false)
+    private async Task StartAsync(int count = 3, bool isEarlierLibrary = false)
     {
         _hosts = await _stored.StartAsync(count);
         _earlierLibraries.UnionWith(isEarlierLibrary ? _hosts : []);
         var groups = new List<Group<OldCommand, Unit, long>>();
         foreach (var host in _hosts)
-        {
-            host.StrictnessLevel = level;
             groups.Add(await RestartAsync<OldCommand>(host));
-        }
-
         await UntilReadyAsync(_hosts);
         await groups[0].ExecuteAsync(new OldCommand.Deposit(100), Retries);
         await World.DelayAsync(2);

@@ -5,7 +5,7 @@ using Mosaik.Tests.Groups.Restarts;
 namespace Mosaik.Tests.Groups.Releases;
 
 /// <summary>
-/// Rolls generated releases of a state machine out and back at strictness level 3, with canaries, crashes and absent members.
+/// Rolls generated releases of a state machine out and back, with canaries, crashes and absent members.
 /// <c>MOSAIK_RELEASE_SEEDS=200</c> sets the number of seeds, and <c>MOSAIK_RELEASE_SEED</c> the first seed.
 /// </summary>
 public sealed class ReleaseSeedTests
@@ -138,7 +138,7 @@ public sealed class ReleaseSeedTests
         {
             if (member.Host.Running is not null)
                 await stored.StopAsync(member.Host);
-            (member.Host.StrictnessLevel, member.Release) = (3, release);
+            member.Release = release;
             await stored.ReturnAsync(member.Host);
             member.Replica = GeneratedReplica.Join(member.Host.Node, _releases[release], GroupOptions.Replicas(3) with
             {

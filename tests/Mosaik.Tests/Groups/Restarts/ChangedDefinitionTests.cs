@@ -9,11 +9,9 @@ using TallyGroup = Mosaik.Groups.Group<long, Mosaik.Groups.Unit, long>;
 namespace Mosaik.Tests.Groups.Restarts;
 
 /// <summary>No change of a stored group's definition starts it empty silently, and groups that share a key on purpose still run.</summary>
-/// <remarks>The nodes have the strictness level 1, unless a test lowers it. <see cref="NewNameTests"/> compares the levels.</remarks>
 public sealed class ChangedDefinitionTests : IDisposable
 {
     private readonly StoredWorld _stored = new();
-    private int _strictnessLevel = 1;
 
     private GroupWorld World => _stored.World;
 
@@ -66,17 +64,13 @@ public sealed class ChangedDefinitionTests : IDisposable
     });
 
     [Fact]
-    public void A_new_signature_starts_empty_with_a_finding_until_the_earlier_group_is_opened() => _stored.Run(async () =>
+    public void A_group_that_has_started_empty_stays_unready_until_the_earlier_group_is_opened() => _stored.Run(async () =>
     {
-        _strictnessLevel = 0;
         var hosts = await _stored.StartAsync(1);
         await AddAsync((await DeployAsync(hosts, "base"))[0], 10);
-        await AssertSumAsync(0, await DeployAsync(hosts, "v2"));
-        Assert.Equal(FindingLevel.Degraded, GetFindingLevel(hosts[0]));
-        await World.UntilAsync(() => hosts[0].Node.CheckReadiness().IsReady, 60, "the node is ready");
+        await AssertSumAsync(0, await DeployAsync(hosts, "v2 empty"));
 
-        // The level 1 does not suspend a group that exists, but it does not accept one that is still empty.
-        _strictnessLevel = 1;
+        // A group that exists is not suspended, but it is not accepted while it is still empty.
         await AssertSumAsync(0, await DeployAsync(hosts, "v2"));
         Assert.Matches("has started empty.*Migration.*AllowEmptyStart", Assert.Single(hosts[0].Node.CheckReadiness().Reasons));
         Assert.False(hosts[0].Node.CheckReadiness().IsReady);
@@ -173,17 +167,15 @@ public sealed class ChangedDefinitionTests : IDisposable
 
     [Theory]
     [InlineData("new"), InlineData(null)]
-    public void Another_secret_starts_empty_with_a_finding_until_the_earlier_collection_is_opened(string? secret) => _stored.Run(async () =>
+    public void Another_secret_is_refused_until_the_earlier_collection_is_opened(string? secret) => _stored.Run(async () =>
     {
-        _strictnessLevel = 0;
         var hosts = await _stored.StartAsync(1);
         await RestartAsync(hosts, replicas: 1);
         await Open("old").SetAsync("apples", 12);
         await RestartAsync(hosts, replicas: 1);
-        await Open(secret).SetAsync("pears", 1);
-        Assert.Equal(FindingLevel.Degraded, GetFindingLevel(hosts[0]));
-        var fix = hosts[0].Node.Local.Findings.GetFindings().Single(static finding => finding.Code == "unopened-data").Fix;
-        Assert.Matches(@"^If the application opens that group later[^.]*set AllowEmptyStart and delete nothing\.", fix);
+        var changed = Open(secret);
+        await World.DelayAsync(60);
+        Assert.Contains("AllowEmptyStart", changed.MissingVoters, StringComparison.Ordinal);
 
         // An application with a secret per tenant has opened another collection of that name.
         Assert.Equal(12, (await Open("old").GetAsync("apples")).Value);
@@ -229,7 +221,7 @@ public sealed class ChangedDefinitionTests : IDisposable
         await StopAsync(hosts);
         foreach (var host in hosts)
         {
-            (host.Replicas, host.StrictnessLevel) = (replicas, _strictnessLevel);
+            host.Replicas = replicas;
             await _stored.StartAsync(host);
         }
     }

@@ -184,15 +184,13 @@ public sealed class GroupMigrationTests : IDisposable
     {
         var hosts = await _stored.StartAsync(1);
         await Join(hosts[0], "base", source: null).ExecuteAsync(10, new CallOptions());
-        foreach (var level in (int[])[0, 0, 1, 1])
+        await RestartAsync(hosts, isStrict: false, replicas: null);
+        await Join(hosts[0], "v2 empty", source: null).When.Online();
+        for (var restart = 0; restart < 2; restart++)
         {
-            hosts[0].StrictnessLevel = level;
             await RestartAsync(hosts, isStrict: false, replicas: null);
             var group = Join(hosts[0], "v2", source: null);
-            if (level == 0)
-                await World.UntilAsync(() => group.IsOnline && hosts[0].Node.CheckReadiness().IsReady, 60, "the node is ready");
-            else
-                await AssertUnreadyAsync("has started empty", hosts);
+            await AssertUnreadyAsync("has started empty", hosts);
             Assert.Equal(FindingLevel.Degraded, GroupFindings.Diagnose(group.Driver)?.Level);
         }
     });
@@ -222,15 +220,12 @@ public sealed class GroupMigrationTests : IDisposable
     public void A_signature_that_was_started_empty_by_mistake_does_not_hide_the_state() => _stored.Run(async () =>
     {
         var hosts = await StartAsync("base");
-        await DeployAsync(hosts, "typed v2");
+        await DeployAsync(hosts, "typed v2 empty");
         await AssertSumAsync(0, hosts);
-        Assert.All(_groups.Values, static group => Assert.Equal("unopened-data", GroupFindings.Diagnose(group.Driver)?.Code));
-        Array.ForEach(hosts, static host => host.StrictnessLevel = 1);
         await DeployAsync(hosts, "typed v2");
         await AssertUnreadyAsync("GroupOptions.Migration", hosts);
         await DeployAsync(hosts, "typed v2"); // a restart is the first reaction to a node that is not ready
         await AssertUnreadyAsync("GroupOptions.Migration", hosts);
-        Array.ForEach(hosts, static host => host.StrictnessLevel = 0);
         await DeployAsync(hosts, "typed v2", source: "base");
         await AssertUnreadyAsync("another Signature", hosts);
         await DeployAsync(hosts, "typed v3", source: "base");

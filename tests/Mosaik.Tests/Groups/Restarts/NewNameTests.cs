@@ -8,39 +8,35 @@ namespace Mosaik.Tests.Groups.Restarts;
 /// <summary>What an application observes when it opens a definition beside related data, for each place that can hold the data.</summary>
 public sealed class NewNameTests
 {
-    // The answers are those of a plain node, of a node with the safe defaults, and of a plain node with the strictness level 1.
     [Theory]
-    [InlineData("disk", "group", "group", "Exists Exists Exists")]
-    [InlineData("disk", "group", "group json", "Conflict Conflict Conflict")]
-    [InlineData("disk", "group", "group repeatable", "LeftBehind LeftBehind Conflict")]
-    [InlineData("disk", "group", "group v2", "LeftBehind LeftBehind Conflict")]
-    [InlineData("disk", "group", "group v2 typed", "LeftBehind LeftBehind Conflict")]
-    [InlineData("disk", "group", "group v2 empty", "New New New")]
-    [InlineData("disk", "group", "group rekeyed", "New New New")]
-    [InlineData("disk", "group hosted", "group hosted v2", "Conflict Conflict Conflict")]
-    [InlineData("disk", "group hosted", "group hosted rekeyed", "Conflict Conflict Conflict")]
-    [InlineData("disk", "map", "map json", "Conflict Conflict Conflict")]
-    [InlineData("disk", "map", "map secret", "Conflict Conflict Conflict")]
-    [InlineData("disk", "map secret", "map rekeyed", "LeftBehind Conflict Conflict")]
-    [InlineData("peer", "group", "group json", "Conflict Conflict Conflict")]
-    [InlineData("peer", "group", "group repeatable", "LeftBehind LeftBehind Conflict")]
-    [InlineData("peer", "group", "group v2", "New New New")]
-    [InlineData("peer", "group hosted", "group json", "LeftBehind LeftBehind Conflict")]
-    [InlineData("peer", "group hosted", "group json available", "Conflict Conflict Conflict")]
-    [InlineData("peer", "map", "map secret", "New Conflict Conflict")]
-    [InlineData("backup", "map secret", "map rekeyed", "New LeftBehind Conflict")]
-    [InlineData("backup", "group hosted", "group hosted v2", "New LeftBehind Conflict")]
-    [InlineData("restore", "group", "group", "Exists Exists Exists")]
-    [InlineData("restore", "group", "group repeatable", "LeftBehind LeftBehind Conflict")]
-    [InlineData("restore", "group", "group v2", "LeftBehind LeftBehind Conflict")]
-    [InlineData("restore", "group hosted", "group hosted v2", "Conflict Conflict Conflict")]
-    [InlineData("restore", "map", "map json", "Conflict Conflict Conflict")]
-    [InlineData("restore", "map", "map json empty", "New New New")]
-    public void Each_change_has_one_answer(string place, string before, string after, string answers)
-    {
-        NetworkOptions[] nodes = [new(), new() { Policy = new() { IsStrict = true } }, new() { StrictnessLevel = 1 }];
-        Assert.Equal(answers, string.Join(' ', nodes.Select(node => Observe(place, before, after, node))));
-    }
+    [InlineData("disk", "group", "group", "Exists")]
+    [InlineData("disk", "group", "group json", "Conflict")]
+    [InlineData("disk", "group", "group repeatable", "Conflict")]
+    [InlineData("disk", "group", "group v2", "Conflict")]
+    [InlineData("disk", "group", "group v2 typed", "Conflict")]
+    [InlineData("disk", "group", "group v2 empty", "New")]
+    [InlineData("disk", "group", "group rekeyed", "New")]
+    [InlineData("disk", "group hosted", "group hosted v2", "Conflict")]
+    [InlineData("disk", "group hosted", "group hosted rekeyed", "Conflict")]
+    [InlineData("disk", "map", "map json", "Conflict")]
+    [InlineData("disk", "map", "map secret", "Conflict")]
+    [InlineData("disk", "map secret", "map rekeyed", "Conflict")]
+    [InlineData("peer", "group", "group json", "Conflict")]
+    [InlineData("peer", "group", "group repeatable", "Conflict")]
+    [InlineData("peer", "group", "group v2", "New")]
+    [InlineData("peer", "group hosted", "group json", "Conflict")]
+    [InlineData("peer", "group hosted", "group json available", "Conflict")]
+    [InlineData("peer", "map", "map secret", "Conflict")]
+    [InlineData("backup", "map secret", "map rekeyed", "Conflict")]
+    [InlineData("backup", "group hosted", "group hosted v2", "Conflict")]
+    [InlineData("restore", "group", "group", "Exists")]
+    [InlineData("restore", "group", "group repeatable", "Conflict")]
+    [InlineData("restore", "group", "group v2", "Conflict")]
+    [InlineData("restore", "group hosted", "group hosted v2", "Conflict")]
+    [InlineData("restore", "map", "map json", "Conflict")]
+    [InlineData("restore", "map", "map json empty", "New")]
+    public void Each_change_has_one_answer(string place, string before, string after, string answer) =>
+        Assert.Equal(answer, Observe(place, before, after, new()));
 
     [Theory]
     [InlineData("group hosted json", "group", 1, 1), InlineData("group hosted json", "group", 1, 2), InlineData("group hosted json", "group hosted", 1, 1)]

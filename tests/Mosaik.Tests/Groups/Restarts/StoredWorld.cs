@@ -73,7 +73,6 @@ internal sealed class StoredWorld : IDisposable
                 Replicas = host.Replicas,
                 Peers = host.Peers,
                 LoggerFactory = host.Log,
-                StrictnessLevel = host.StrictnessLevel,
                 Policy = o.Policy with { IsStrict = host.IsStrict, SkipsBaselineLevels = host.SkipsBaselineLevels },
             });
         await DiscoverAllAsync();
@@ -190,9 +189,6 @@ internal sealed class StoredWorld : IDisposable
 
         /// <summary>Whether the node activates feature levels only at their first use, as 0.3 does.</summary>
         public bool SkipsBaselineLevels { get; set; }
-
-        /// <inheritdoc cref="NetworkOptions.StrictnessLevel"/>
-        public int StrictnessLevel { get; set; }
 
         public ListLogger Log { get; } = new();
 

@@ -35,12 +35,11 @@ public sealed class QueryResultTests : IDisposable
         Assert.Single(_log.Lines, static line => line.Id == 4092);
     });
 
-    [Theory]
-    [InlineData(0), InlineData(1)]
-    public void An_immutable_collection_of_read_only_views_is_shared_with_a_warning_or_copied_at_level_1(int level) => _world.Run(async () =>
+    [Fact]
+    public void An_immutable_collection_of_read_only_views_is_copied() => _world.Run(async () =>
     {
-        var result = await QueryThenWriteAsync(static counts => ImmutableList.Create(new View(counts), new View(counts)), DatumFormat.Json(), level);
-        Assert.Equal(level == 0 ? (3, 1) : (2, 0), (result[0].Counts.Count, _log.Lines.Count(static line => line.Id == 9273)));
+        var result = await QueryThenWriteAsync(static counts => ImmutableList.Create(new View(counts), new View(counts)), DatumFormat.Json());
+        Assert.Equal(2, result[0].Counts.Count);
     });
 
     [Fact]
@@ -48,7 +47,6 @@ public sealed class QueryResultTests : IDisposable
     {
         Assert.Equal(2, (await QueryThenWriteAsync(static counts => ImmutableList.Create(new Report(counts)), DatumFormat.Json()))[0].Counts.Count);
         Assert.Equal(2, (await QueryThenWriteAsync(static counts => new List<View> { new(counts) }, DatumFormat.Json()))[0].Counts.Count);
-        Assert.DoesNotContain(_log.Lines, static line => line.Id == 9273);
     });
 
     [Fact]
@@ -82,9 +80,9 @@ public sealed class QueryResultTests : IDisposable
         Assert.Equal(Enumerable.Range(0, 200_000), copy);
     }
 
-    private async Task<T> QueryThenWriteAsync<T>(Func<Dictionary<string, int>, T> query, DatumFormat format, int level = 0)
+    private async Task<T> QueryThenWriteAsync<T>(Func<Dictionary<string, int>, T> query, DatumFormat format)
     {
-        await using var node = await _world.StartAsync("shop", new() { Replicas = 1, Format = format, LoggerFactory = _log, StrictnessLevel = level });
+        await using var node = await _world.StartAsync("shop", new() { Replicas = 1, Format = format, LoggerFactory = _log });
         var group = node.Groups.Join(GroupWorld.Key, new Counts<T>(query));
         await group.When.Online();
         await group.ExecuteManyAsync(["B", "A"]);

@@ -29,13 +29,10 @@ public sealed class SnapshotStyleTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Theory, Slow, MemberData(nameof(Styles))]
-    public void The_state_survives_a_join_a_catch_up_and_a_restart_under_load(Type style) => JoinCatchUpAndRestart(style, level: 1);
-
-    [Theory, InlineData(typeof(IteratorLedger)), InlineData(typeof(PooledBufferLedger)), InlineData(typeof(HeaderAndShardsLedger))]
-    public void At_level_0_a_catch_up_keeps_the_instance_and_warns(Type style) => JoinCatchUpAndRestart(style, level: 0);
+    public void The_state_survives_a_join_a_catch_up_and_a_restart_under_load(Type style) => JoinCatchUpAndRestart(style);
 
     [Theory, InlineData(false), InlineData(true)]
-    public void At_level_0_a_Load_that_only_adds_gets_a_new_instance(bool rejectsDuplicates)
+    public void A_Load_that_only_adds_gets_a_new_instance(bool rejectsDuplicates)
     {
         using var stored = new StoredWorld();
         stored.Run(async () =>
@@ -55,7 +52,6 @@ public sealed class SnapshotStyleTests : IDisposable
             await returned.When.Online();
             Assert.Equal(59, (await returned.QueryAsync(default, Consistency.Strong)).Result);
             Assert.Equal(5, _instanceCount);
-            Assert.Single(hosts[2].Log.Lines, static line => line.Id == 9274);
 
             async Task AddAsync(int first)
             {
@@ -86,7 +82,7 @@ public sealed class SnapshotStyleTests : IDisposable
         Assert.Null(Assert.Single(errors));
     }
 
-    private void JoinCatchUpAndRestart(Type style, int level)
+    private void JoinCatchUpAndRestart(Type style)
     {
         using var stored = new StoredWorld();
         stored.Run(async () =>
@@ -106,13 +102,12 @@ public sealed class SnapshotStyleTests : IDisposable
             await stored.StopAsync(hosts[3]);
             await WriteAsync(groups[0], rounds: 30);
             await stored.World.DelayAsync(SecondsUntilPruned);
-            hosts[3].StrictnessLevel = level;
             await stored.StartAsync(hosts[3]);
             groups[3] = Join(hosts[3].Node, style);
             await WriteAsync(groups[0], rounds: 30);
             await AssertAllAsync();
             Assert.Equal(3, _loadCount); // from its disk, and then from a peer
-            Assert.Equal((5 + level, 1 - level), (_instanceCount, hosts[3].Log.Lines.Count(static line => line.Id == 9271)));
+            Assert.Equal(6, _instanceCount);
 
             await stored.CutPowerAsync(hosts);
             foreach (var host in hosts)

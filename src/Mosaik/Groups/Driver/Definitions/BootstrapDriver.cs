@@ -139,7 +139,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
         return null;
 
         NameVerdict Decide() => NameCore.Decide(
-            context.Definition.Declaration, guard.FindRecords().Concat(containers.Select(family => guard.DescribeContainer(DataPlace.Disk, family))));
+            context.Definition.AllowsEmptyStart, guard.FindRecords().Concat(containers.Select(family => guard.DescribeContainer(DataPlace.Disk, family))));
     }
 
     // Silence is measured on this node's monotonic clock, so that a peer with a wrong clock is not mistaken for a dead one.

@@ -196,7 +196,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         var unopened = related.FindAll(group => group.HasFlags(GroupStateFlags.Bootstrapped)
             && !PeerGroups.Exists(own => own.Peer == group.Peer && own.Id == context.GroupId));
         context.UnopenedData.Track(DataPlace.Peer, () => NameCore.Decide(
-            registration.Definition.Declaration, unopened.Where(group => !registration.WasOpen(group.Id)).Select(static group => group.Record).OfType<NameRecord>()));
+            registration.Definition.AllowsEmptyStart, unopened.Where(group => !registration.WasOpen(group.Id)).Select(static group => group.Record).OfType<NameRecord>()));
     }
 
     // Until the member is started, the progress does not reflect its directory.
@@ -247,6 +247,6 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             ? ConflictText.CreateSuspension(registration.Definition, sibling, context.Options.ConflictFix)
             : null;
 
-        bool IsConflict(NameRelation relation) => registration.Definition.Judge(relation, DataPlace.Peer) == NameAnswer.Conflict;
+        bool IsConflict(NameRelation relation) => registration.Definition.Judge(relation) == NameAnswer.Conflict;
     }
 }

@@ -7,27 +7,26 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Layouts;
 
 /// <summary>
-/// Reports the defaults that a source-generated JSON context ignores. Such a context sets every <c>init</c> property, so an older value
+/// Refuses the defaults that a source-generated JSON context ignores. Such a context sets every <c>init</c> property, so an older value
 /// that lacks a new property reads as zero, and replicas of two releases then differ. Thread-safe.
 /// </summary>
-internal sealed class InitializerCheck(GroupsContext context)
+internal sealed class InitializerCheck
 {
     private readonly ConcurrentDictionary<Type, bool> _checkedTypes = [];
 
-    /// <summary>Warns once for each type. Null stands for a format other than JSON.</summary>
-    /// <exception cref="MosaikConfigurationException">The node's strictness level refuses the type.</exception>
+    /// <summary>Checks each type once. Null stands for a format other than JSON.</summary>
+    /// <exception cref="MosaikConfigurationException">The type has such a default.</exception>
     public void Run(JsonTypeInfo? root)
     {
         if (root is not { OriginatingResolver: JsonSerializerContext } || _checkedTypes.ContainsKey(root.Type))
             return;
         var property = root.GetReachableContracts().Select(JsonDefaults.FindIgnoredInitializer).FirstOrDefault(static name => name is not null);
-        if (property is not null && context.Policy.StrictnessLevel >= UnknownPart.StrictnessLevel)
+        if (property is not null)
         {
             throw new MosaikConfigurationException(property, "has an initializer that a source-generated JSON context ignores, so a value without the property "
                 + "would read as zero or null. Replace init with set, or use a constructor parameter with a default");
         }
 
-        if (_checkedTypes.TryAdd(root.Type, true) && property is not null)
-            LayoutsLog.InitializerIgnored(context.Logger, property);
+        _checkedTypes.TryAdd(root.Type, true);
     }
 }

@@ -21,7 +21,7 @@ namespace Mosaik.Groups.Driver.Layouts;
 internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts localLayouts)
 {
     private GroupId _group = context.GroupId;
-    private string? _lastLoggedConflict, _lastLoggedChange;
+    private string? _lastLoggedConflict;
 
     // The peer process (peer id and start time) whose exit will resolve the conflict. Null if there is no conflict or the conflict is
     // permanent.
@@ -105,7 +105,7 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
         Query = localLayouts.Query,
         Result = localLayouts.Result,
         JsonQuerySchema = JsonLayout.ExtractSchema(localLayouts.JsonQuery),
-        RefusesSkippedValues = RefusesSkippedValues,
+        RefusesSkippedValues = true,
         RejectsUnknownSubclasses = localLayouts.RejectsUnknownSubclasses,
     };
 
@@ -177,16 +177,7 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
     }
 
     // The stored values cannot be searched before the group has opened them, so every change is only a suspicion.
-    private string? CheckJson(Layout storedLayout)
-    {
-        if (FindJsonChange(localLayouts.Data, storedLayout) is not { } change)
-            return null;
-        if (context.NodeContext.Policy.StrictnessLevel >= JsonChange.StrictnessLevel)
-            return change.Reason;
-        if (change.Reason != _lastLoggedChange)
-            LayoutsLog.JsonChanged(context.Logger, context.GroupId, _lastLoggedChange = change.Reason);
-        return null;
-    }
+    private string? CheckJson(Layout storedLayout) => FindJsonChange(localLayouts.Data, storedLayout)?.Reason;
 
     private JsonChange? FindJsonChange(Layout release, Layout storedLayout) =>
         (localLayouts.JsonCommands is null ? JsonHistory.FindChanges(release, storedLayout) : JsonHistory.FindCommandChanges(release, storedLayout))

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Layouts;
 
 /// <summary>
-/// Log messages about incompatible serialized types in a group (event ids 4270 to 4279, and 5701). A layout is a type's serialization schema.
+/// Log messages about incompatible serialized types in a group (event ids 4270 to 4279). A layout is a type's serialization schema.
 /// </summary>
 internal static partial class LayoutsLog
 {
@@ -26,21 +26,6 @@ internal static partial class LayoutsLog
         "The group continues, and this node retries. If the error persists, check the disk.")]
     public static partial void NotRecorded(ILogger logger, Exception error, GroupId group);
 
-    [LoggerMessage(4274, LogLevel.Warning,
-        "Group {Group:N}: this node sends a command that uses {Part}, which {Peer:N} does not know, so the members' states may differ. " +
-        "Finish the rollout before you send such commands, or set StrictnessLevel to 3, which refuses them.")]
-    public static partial void MemberSkipsValue(ILogger logger, GroupId group, PeerId peer, string part);
-
-    [LoggerMessage(4275, LogLevel.Warning,
-        "Group {Group:N}: {Source} of another release uses {Part}, which this release does not know, so this member's state may differ from the others. " +
-        "Run the release that has added it. With StrictnessLevel 3, the group stops on this node instead.")]
-    public static partial void SkipsValue(ILogger logger, GroupId group, string source, string part);
-
-    [LoggerMessage(4276, LogLevel.Warning,
-        "{Property} has an initializer that a source-generated JSON context ignores, so a value without the property reads as zero or null. " +
-        "Replace init with set, or use a constructor parameter with a default. StrictnessLevel 3 refuses such a type.")]
-    public static partial void InitializerIgnored(ILogger logger, string property);
-
     [LoggerMessage(4277, LogLevel.Warning,
         "{Member} has a comparer that is not stored, so the value is read back with the default comparer, and lookups or the order can differ. " +
         "With JSON, make the collection a get-only property whose initializer sets the comparer. Otherwise normalize the keys, and store a " +
@@ -51,8 +36,4 @@ internal static partial class LayoutsLog
         "{Member} has events that are not stored, so the list is read back empty. If that is intended, add [JsonIgnore] to the property, which " +
         "stops this warning. To store the events, give the property another name.")]
     public static partial void EventsDiscarded(ILogger logger, string member);
-
-    [LoggerMessage(5701, LogLevel.Warning,
-        "Group {Group:N}: this release may misread the JSON values that another release has stored. {Change}. StrictnessLevel 2 refuses such a release.")]
-    public static partial void JsonChanged(ILogger logger, GroupId group, string change);
 }

@@ -1,4 +1,3 @@
-using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Protocol.Layouts;
 
 namespace Mosaik.Groups.Driver.States;
@@ -21,7 +20,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
     private readonly bool _isTyped = getMachine().TypedState is not null;
     private long _snapshotBytes, _commandBytesSinceMeasuring, _commandCount, _nextTrialAt = 1;
     private double _growthPerCommandByte = 8; // until it is measured: JSON can be several times as large as a binary command
-    private bool _hasState, _hasReportedLargeCopy, _hasReportedLargeState, _hasReportedLoad;
+    private bool _hasState, _hasReportedLargeCopy, _hasReportedLargeState;
 
     /// <summary>The estimated heap size of a typed state, or null for a state machine that writes its own snapshots.</summary>
     public long? StateBytes => _isTyped ? HeapBytesPerJsonByte * _snapshotBytes : null;
@@ -51,7 +50,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         if (copy.FileError is { } fileError)
             ReportLargeCopy(fileError);
         RecordSize(copy.Bytes);
-        return context.NodeContext.Policy.RefusesSkippedValues && getMachine().TypedState is { } state
+        return getMachine().TypedState is { } state
             ? copy.Release().Select((chunk, index) => index == 0 ? state.AddTypes(chunk) : chunk)
             : copy.Release();
     }
@@ -77,19 +76,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
             return;
         }
 
-        // Load may only add to the state that it finds, which needs a new instance. But the application may hold the current instance.
-        if (renew is not null && !context.NodeContext.Policy.EnforcesLevel1)
-        {
-            if (TryLoadIntoUsedMachine(pieces))
-            {
-                if (!Interlocked.Exchange(ref _hasReportedLoad, true))
-                    GroupsLog.LoadsIntoUsedMachine(context.Logger, context.GroupId);
-                return;
-            }
-
-            GroupsLog.ReplacesUsedMachine(context.Logger, context.GroupId);
-        }
-
+        // Load may only add to the state that it finds, which needs a new instance.
         renew?.Invoke();
         getMachine().Consume(pieces);
     }
@@ -134,30 +121,7 @@ internal sealed class ApplicationSnapshots(Func<ISnapshotable> getMachine, Actio
         if (getMachine().TypedState?.FindUnknownPart([.. pieces]) is not { } part)
             return;
         var cause = UnknownDataException.Create("its snapshot", part.Name, canBeDiscarded: !part.IsUnreadable);
-        if (context.NodeContext.Policy.RefusesSkippedValues)
-            throw new InvalidDataException($"The group stops on this node, because {cause.Message}.", cause);
-        LayoutsLog.SkipsValue(context.Logger, context.GroupId, "the snapshot", part.Name);
-    }
-
-    /// <summary>Returns false, and leaves the chunks in the queue, if the instance has visibly not taken the state of the snapshot.</summary>
-    private bool TryLoadIntoUsedMachine(Queue<ReadOnlyMemory<byte>> pieces)
-    {
-        // A large snapshot is released while it loads, so it could not be loaded again.
-        if (_snapshotBytes > Memory.MaxSnapshotCopyBytes)
-        {
-            getMachine().Consume(pieces);
-            return true;
-        }
-
-        try
-        {
-            getMachine().Consume(new(pieces));
-            return getMachine().Save().Sum(static chunk => (long)chunk.Length) == _snapshotBytes;
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            return false; // an error that the earlier state has not caused occurs again with the new instance
-        }
+        throw new InvalidDataException($"The group stops on this node, because {cause.Message}.", cause);
     }
 
     private void ReportLargeCopy(Exception? fileError)

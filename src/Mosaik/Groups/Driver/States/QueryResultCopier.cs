@@ -14,7 +14,7 @@ namespace Mosaik.Groups.Driver.States;
 /// </summary>
 [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Trimming removes only members that the application does not use.")]
 [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Native AOT makes no copies.")]
-internal sealed class QueryResultCopier(Action? onSharedCollection)
+internal sealed class QueryResultCopier
 {
     private static readonly ConditionalWeakTable<Type, Plan> Plans = [];
 
@@ -24,15 +24,12 @@ internal sealed class QueryResultCopier(Action? onSharedCollection)
 
     /// <param name="result">The result.</param>
     /// <param name="isComplete">False if the result still has a lazy sequence, because its declared type cannot hold an array.</param>
-    /// <param name="onSharedCollection">
-    /// If not null, an immutable collection whose elements are declared read-only is not copied either, and each such collection is reported.
-    /// </param>
-    public static T Copy<T>(T result, out bool isComplete, Action? onSharedCollection = null)
+    public static T Copy<T>(T result, out bool isComplete)
     {
         isComplete = true;
         if (result is null || !RuntimeFeature.IsDynamicCodeSupported || GetPlan(typeof(T).IsValueType ? typeof(T) : result.GetType()).IsShared)
             return result;
-        var copier = new QueryResultCopier(onSharedCollection);
+        var copier = new QueryResultCopier();
         var copy = copier.CopyShallowly(result, typeof(T));
         while (copier._shallowCopies.TryPop(out var shallowCopy))
             copier.CopyMembers(shallowCopy);
@@ -50,12 +47,6 @@ internal sealed class QueryResultCopier(Action? onSharedCollection)
         var plan = GetPlan(original.GetType());
         if (plan.IsShared || plan.IsStaticInstance(original))
             return original;
-        if (plan.IsReadOnlyCollection && onSharedCollection is not null)
-        {
-            onSharedCollection();
-            return original;
-        }
-
         if (plan.LazyItemType is { } itemType)
             return Enumerate((IEnumerable)original, itemType, declaredType);
         if (original is ValueType)
@@ -126,7 +117,6 @@ internal sealed class QueryResultCopier(Action? onSharedCollection)
             var isComparer = (FindArgument(typeof(IComparer<>)) ?? FindArgument(typeof(IEqualityComparer<>))) is not null;
             var isService = type.IsAssignableTo(typeof(IDisposable)) || type.IsAssignableTo(typeof(IAsyncDisposable));
             IsShared = !isLazy && (isComparer || isService || !IsData(type) || Immutability.IsImmutable(type));
-            IsReadOnlyCollection = Immutability.IsReadOnlyCollection(type);
             var keyType = FindArgument(typeof(IDictionary<,>)) ?? FindArgument(typeof(ISet<>)) ?? FindArgument(typeof(ILookup<,>));
             HasReferenceKeys = keyType is not null && !Immutability.IsImmutable(keyType) && !type.Name.Contains("Sorted", StringComparison.Ordinal);
             ElementType = type.IsArray && type.GetElementType() is { } element && !Immutability.IsImmutable(element) ? element : null;
@@ -141,8 +131,6 @@ internal sealed class QueryResultCopier(Action? onSharedCollection)
         }
 
         public bool IsShared { get; }
-
-        public bool IsReadOnlyCollection { get; }
 
         public bool HasReferenceKeys { get; }
 

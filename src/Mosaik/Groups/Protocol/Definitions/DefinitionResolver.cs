@@ -44,7 +44,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         if (safety != Safety.Available
             && peerGroups.Any(group => group.Id == id && group.HasFlags(GroupStateFlags.Bootstrapped) && !group.HasFlags(GroupStateFlags.Inferred)))
             storedGroups.RemoveAll(static group => group.IsEarlierDefinition);
-        var conflict = definition.Judge(NameRelation.SameName, DataPlace.Disk) == NameAnswer.New
+        var conflict = definition.AllowsEmptyStart
             ? null
             : FindConflictOnDisk(id, storedGroups, conversionSource, existsLocally)
                 ?? FindConflictOnPeers(id, safety, peerGroups, existsLocally, hasConversionSource: conversionSource is not null);

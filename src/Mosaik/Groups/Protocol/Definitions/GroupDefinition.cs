@@ -17,8 +17,8 @@ internal sealed record GroupDefinition(GroupId IdWithoutSafety, UniqueId Family,
     /// <summary>The id that the group gets if this node bootstraps it.</summary>
     public GroupId Id { get; } = GroupIdentity.WithSafety(IdWithoutSafety, Safety);
 
-    /// <summary>The settings that decide whether the group may start empty beside related data.</summary>
-    public NameDeclaration Declaration { get; init; }
+    /// <summary>Whether the group may start empty beside related data.</summary>
+    public bool AllowsEmptyStart { get; init; }
 
     /// <summary>For a collection with a secret, the family that the collection had before the secret was added; otherwise null.</summary>
     public UniqueId? FamilyWithoutSecret { get; init; }
@@ -35,7 +35,7 @@ internal sealed record GroupDefinition(GroupId IdWithoutSafety, UniqueId Family,
     public static UniqueId GetGroupFamily(GroupId familyBaseId) => familyBaseId.Derive("group");
 
     /// <inheritdoc cref="NameCore.Judge"/>
-    public NameAnswer Judge(NameRelation relation, DataPlace place) => NameCore.Judge(Declaration, relation, place);
+    public NameAnswer Judge(NameRelation relation) => NameCore.Judge(AllowsEmptyStart, relation);
 
     /// <summary>Whether another group matches this definition in everything except, possibly, its safety mode.</summary>
     public bool MatchesIgnoringSafety(DiscoveredGroup other) => other.FindSafety(IdWithoutSafety) is not null;

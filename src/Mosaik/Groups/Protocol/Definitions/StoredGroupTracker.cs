@@ -18,7 +18,7 @@ internal sealed class StoredGroupTracker(GroupDefinition definition)
     public List<DiscoveredGroup> MergeRememberedGroups(List<DiscoveredGroup> peerGroups)
     {
         // If the application allows an empty start, remember nothing, and ignore suspended peers unless they can vote.
-        if (definition.Judge(NameRelation.SameName, DataPlace.Peer) == NameAnswer.New)
+        if (definition.AllowsEmptyStart)
             return peerGroups.FindAll(static group => !group.HasFlags(GroupStateFlags.Suspended) || group.HasFlags(GroupStateFlags.Voter));
 
         // When a peer is back, its new announcement replaces the remembered one, even if the peer has lost the data.

@@ -26,7 +26,7 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
     /// <summary>The schema of the sender's JSON queries; null for another format, or if its version of this library does not announce it.</summary>
     public Layout? JsonQuerySchema { get; init; }
 
-    /// <summary>Whether the sender's strictness level makes it stop at a command with a value that it would have to skip.</summary>
+    /// <summary>Whether the sender stops at a command with a value that it would have to skip. A node of release 0.3 may skip the value instead.</summary>
     public bool RefusesSkippedValues { get; init; }
 
     /// <inheritdoc cref="GroupLayouts.RejectsUnknownSubclasses"/>

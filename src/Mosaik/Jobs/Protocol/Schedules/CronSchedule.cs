@@ -15,11 +15,8 @@ internal sealed class CronSchedule(CronExpression expression, TimeZoneInfo zone)
     /// <summary>The expression of a schedule that runs only when it is triggered.</summary>
     public const string Manual = "@manual";
 
-    /// <summary>Says how another scheduler reads the expression differently, and what to write instead. Null if no scheduler is known to.</summary>
-    public string? Ambiguity { get; private init; }
-
     /// <summary>Parses an expression from the application.</summary>
-    /// <exception cref="ArgumentException">The expression is too long or invalid, or never occurs.</exception>
+    /// <exception cref="ArgumentException">The expression is too long or invalid, never occurs, or means something else in another scheduler.</exception>
     public static CronSchedule Parse(string cron, TimeZoneInfo zone)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(cron);
@@ -27,15 +24,15 @@ internal sealed class CronSchedule(CronExpression expression, TimeZoneInfo zone)
         // Cronos parses lists recursively, so a long list would overflow the stack.
         if (cron.Length > JobLimits.MaxTextLength)
             throw CreateException(cron, $"must have at most {JobLimits.MaxTextLength} characters, but has {cron.Length}.");
-        var conflict = CronDialects.FindConflict(SplitFields(cron));
+        if (CronDialects.FindConflict(SplitFields(cron)) is { } conflict)
+            throw CreateException(cron, conflict);
         var schedule = new CronSchedule(
             TryParse(cron) ?? throw CreateException(
                 cron,
-                conflict ?? "must be a cron expression with five fields, such as \"0 3 * * *\", or with six fields if it starts with seconds. "
+                "must be a cron expression with five fields, such as \"0 3 * * *\", or with six fields if it starts with seconds. "
                 + "Each number and step must be within its field's range, and names must have three letters. "
                 + "A Quartz expression with seven fields must have * as its year, and names such as MON as its days of the week."),
-            zone)
-        { Ambiguity = conflict is null ? null : Describe(cron, conflict) };
+            zone);
         if (!IsManual(cron) && schedule.FindNextOccurrence(afterTime: 0) == Never)
             throw CreateException(cron, $"never occurs. Check its day and month, or write \"{Manual}\" for a schedule that runs only when it is triggered.");
         return schedule;
@@ -56,9 +53,7 @@ internal sealed class CronSchedule(CronExpression expression, TimeZoneInfo zone)
 
     public DateTimeOffset ToLocalTime(long time) => TimeZoneInfo.ConvertTime(DateTimeOffset.FromUnixTimeMilliseconds(time), zone);
 
-    private static ArgumentException CreateException(string cron, string problem) => new(Describe(cron, problem), nameof(cron));
-
-    private static string Describe(string cron, string problem) => $"\"{SettingText.Visible(cron)}\" {problem}";
+    private static ArgumentException CreateException(string cron, string problem) => new($"\"{SettingText.Visible(cron)}\" {problem}", nameof(cron));
 
     private static string[] SplitFields(string cron) => cron.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
 

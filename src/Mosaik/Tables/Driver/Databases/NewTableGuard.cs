@@ -36,16 +36,13 @@ internal sealed class NewTableGuard
         ];
         Context.RegisteredNames?.AddTables(DatabaseName, tables.Select(static table => table.Name).Where(static name => !name.StartsWith('$')));
 
-        bool IsGuarded(DatabaseTableView table) => table.Options.Migration is null
-            && NameCore.Judge(Declaration with { AllowsEmptyStart = table.Options.AllowEmptyStart }, NameRelation.SameName, DataPlace.Disk) != NameAnswer.New;
+        // Each table has its own option, and the database's option does not apply to it.
+        static bool IsGuarded(DatabaseTableView table) => table.Options is { Migration: null, AllowEmptyStart: false };
     }
 
     private GroupsContext Context => _database.Group.NodeContext;
 
     private string DatabaseName => _database.StoreId.Name ?? "";
-
-    // Each table has its own option, and the database's option does not apply to it.
-    private NameDeclaration Declaration => _database.Group.Driver.Context.Definition.Declaration with { AllowsEmptyStart = false };
 
     public async Task ScanDiskAsync()
     {
@@ -116,7 +113,7 @@ internal sealed class NewTableGuard
         {
             var remaining = RenameDetector.FindAbandoned(DatabaseState.From(_database.PublishedState), getDeclaredIds());
             var renames = suspects.Where(suspect => remaining.Exists(old => old.Id == suspect.Id)).Select(static suspect => suspect.Record);
-            return NameCore.Decide(Declaration, renames.Concat(FindSightings(catalog)));
+            return NameCore.Decide(allowsEmptyStart: false, renames.Concat(FindSightings(catalog)));
         });
         return null;
     }
@@ -127,7 +124,7 @@ internal sealed class NewTableGuard
         if (Context.RegisteredNames is not { } names)
             return;
         _database.Group.Driver.Context.UnopenedData.ReplacedTables = () => !_database.Group.HasBeenOnline || !names.HasReplacements ? default : NameCore.Decide(
-            Declaration,
+            allowsEmptyStart: false,
             from old in RenameDetector.FindAbandoned(DatabaseState.From(_database.PublishedState), getDeclaredIds())
             from table in _tables
             where names.WasReplaced(new(table.Name, old.Name, DatabaseName))
@@ -148,7 +145,7 @@ internal sealed class NewTableGuard
         _sightings.Where(entry => catalog.FindTable(entry.Key.Name) is null).OrderBy(static entry => entry.Key.Family)
             .Select(entry => entry.Value with { IsOpen = Context.Definitions.IsOpen(entry.Key.Family) });
 
-    private SchemaProblem? Refuse(IEnumerable<NameRecord> records) => NameCore.Decide(Declaration, records).Obstacle switch
+    private SchemaProblem? Refuse(IEnumerable<NameRecord> records) => NameCore.Decide(allowsEmptyStart: false, records).Obstacle switch
     {
         null => null,
         { Fix: "" } search => new(SchemaProblemKind.Pending, search.Cause),

@@ -29,7 +29,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     private volatile SchemaPlan _plan = new(null, []);
     private SchemaPlan? _nextPlan; // a plan whose gates have been closed, but not opened yet
     private IndexAudit _audit = new(indexes);
-    private volatile SchemaProblem? _missedRow, _suspectedChange;
+    private volatile SchemaProblem? _missedRow;
     private Task _loop = Task.CompletedTask;
 
     public CollectionInstance Instance => database.Instance;
@@ -42,9 +42,6 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
 
     /// <summary>The last result of the <see cref="IndexAudit"/>. The node stays ready, because one row must not stop a running service.</summary>
     public SchemaProblem? MissedRow => _missedRow;
-
-    /// <summary>A change that this node has declared, although it may misread rows.</summary>
-    public SchemaProblem? SuspectedChange => _suspectedChange;
 
     private GroupsContext Context => Instance.Group.NodeContext;
 
@@ -79,7 +76,6 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     /// <summary>Makes a plan and closes its gates. The caller holds the registry's lock until it has called <see cref="OpenGates"/>.</summary>
     public void Replan(DatabaseState state)
     {
-        _reconciler.StrictnessLevel = Context.Policy.StrictnessLevel;
         _reconciler.SetReplaying(!Instance.Group.IsOnline);
         _nextPlan = GuardPlan(_reconciler.Plan(state), state);
         database.HasProblems |= !_nextPlan.IsReady;
@@ -226,7 +222,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
         {
             _stopSource.Token.ThrowIfCancellationRequested();
             return bindings[index.Id].FindMismatch(row.GetPart(1));
-        }, index => bindings[index.Id].IsVerbatim) ?? CheckTypes(declaration, state, readiness);
+        }, index => bindings[index.Id].IsVerbatim) ?? CheckTypes(declaration, state);
         lock (registry.SyncRoot)
         {
             if (!SchemaProblem.AreAlike(refusal, _reconciler.Refusal)) // each new plan wakes the loop
@@ -241,21 +237,10 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
         return refusal is null ? declaration : null;
     }
 
-    /// <summary>Returns why this release would misread rows, or null. In that case, it reports the changes that it only suspects.</summary>
-    private SchemaProblem? CheckTypes(TableCommand.Declare declaration, DatabaseState state, SchemaReadiness readiness)
-    {
-        var results = tables.Where(table => Array.Exists(declaration.Tables, entry => entry.Id == table.TableId)).Select(table => ReleaseCheck.Check(
-            table.Declaration, state, Context.Policy.StrictnessLevel, row => table.Codec?.CanDecode(row.GetPart(1)) != false,
-            () => _stopSource.Token.ThrowIfCancellationRequested())).ToList();
-        if (results.Find(static result => result.Refusal is not null).Refusal is { } refusal)
-            return refusal;
-        var suspicions = results.Select(static result => result.Suspicion).OfType<SchemaProblem>().Select(problem => readiness.NameRow(problem) with { Row = null }).ToList();
-        if (suspicions is [var first, ..] && first != _suspectedChange) // a declaration may need several attempts
-        {
-            _suspectedChange = first;
-            suspicions.ForEach(problem => TablesLog.TypeChanged(logger, Instance.StoreId, problem.Reason));
-        }
-
-        return null;
-    }
+    /// <summary>Returns why this release would misread rows, or null.</summary>
+    private SchemaProblem? CheckTypes(TableCommand.Declare declaration, DatabaseState state) => tables
+        .Where(table => Array.Exists(declaration.Tables, entry => entry.Id == table.TableId))
+        .Select(table => ReleaseCheck.Check(
+            table.Declaration, state, row => table.Codec?.CanDecode(row.GetPart(1)) != false, () => _stopSource.Token.ThrowIfCancellationRequested()))
+        .FirstOrDefault(static refusal => refusal is not null);
 }

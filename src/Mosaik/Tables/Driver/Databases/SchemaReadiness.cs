@@ -130,9 +130,6 @@ internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
                 "Finish the rollout or the rollback on all replicas, and start all voters");
         }
 
-        if (_schema.SuspectedChange is { Fix: { } changeFix } change)
-            yield return Create("schema-changed", FindingLevel.Notice, "may misread rows of another release", change.Cause, "Such rows may lose their meaning.", changeFix);
-
         var database = DatabaseState.From(Instance.PublishedState);
         if (_schema.Indexes.Select(index => database.FindIndex(index.Definition.Id)).FirstOrDefault(static index => index?.InvalidCount > 0) is { } invalid)
         {

@@ -43,10 +43,8 @@ internal sealed class StandaloneTableGuard(CollectionInstance table, string name
                 && !SchemaRegistry.Of(database).DeclaredIds.Contains(entry.Id))
                 yield return new(relation, DataPlace.Database, "a database of this node has a table of this name", Fix);
 
-            // The table waits only for a database that could refuse it. A database that does not exist yet may need the rollout to continue.
-            if (!group.HasBeenOnline && group.Driver.Context.Definition.Declaration with { AllowsEmptyStart = false } is var declaration
-                && NameCore.Judge(declaration, relation, DataPlace.Database) == NameAnswer.Conflict
-                && (group.Quota.IsLoading || !group.LogPosition.Index.IsZero || group.When.Status.Current.Core.AwaitsBackup))
+            // The table does not wait for a database that does not exist yet, which may need the rollout to continue.
+            if (!group.HasBeenOnline && (group.Quota.IsLoading || !group.LogPosition.Index.IsZero || group.When.Status.Current.Core.AwaitsBackup))
                 yield return new(NameRelation.Unsearched, DataPlace.Database, "this node is checking whether one of its databases has a table of this name");
         }
 

@@ -25,9 +25,6 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
     /// <summary>The last result of <see cref="Check"/>.</summary>
     public SchemaProblem? Refusal { get; set; }
 
-    /// <summary>The node's strictness level.</summary>
-    public int StrictnessLevel { get; set; }
-
     /// <summary>Whether two consecutive states lead to the same plan. Unlike <see cref="Plan"/>, this is cheap enough for every state.</summary>
     public static bool HaveSamePlan(DatabaseState before, DatabaseState after, SchemaPlan plan) =>
         ReferenceEquals(before.Catalog, after.Catalog) && (plan.IsReady || GetProgress(before) == GetProgress(after));
@@ -171,7 +168,7 @@ internal sealed class SchemaReconciler(CatalogTable[] tables, IndexDefinition[] 
         // Recording a harmless JSON schema holds back no call, so that an upgrade of the library needs no write to become ready.
         var protectedLayout = storedLayout is null ? null : JsonHistory.RemoveFrom(storedLayout);
         if (protectedLayout is null || !protectedLayout.Merge(JsonHistory.RemoveFrom(layout)).Equals(protectedLayout)
-            || ReleaseCheck.FindChanges(local, state).Exists(change => ReleaseCheck.MayRefuse(change, StrictnessLevel)))
+            || ReleaseCheck.FindChanges(local, state).Count > 0)
             Block(SchemaProblemKind.Pending, "has changed types that have not been declared yet");
         return stored with { Layout = _proposedLayouts[local.Id] = merged };
 
