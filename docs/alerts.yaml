@@ -26,13 +26,6 @@ groups:
         annotations:
           summary: A deployment has not finished ({{ $labels.code }}). Run 'mosaik status' for the cause and the fix.
 
-      - alert: MosaikSchemaChanged
-        expr: max by (network) (mosaik_health_findings{code="schema-changed"}) > 0
-        labels:
-          severity: warning
-        annotations:
-          summary: A release may misread stored rows. Run 'mosaik status' for the property and the fix.
-
       - alert: MosaikClusterIdMissing
         expr: max by (network) (mosaik_health_findings{code="cluster-id-missing"}) > 0
         for: 1h

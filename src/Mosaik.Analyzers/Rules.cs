@@ -57,7 +57,7 @@ internal static class Rules
         "MOSAIK016", "A variable that a transaction captures must not change before the transaction is awaited", "'{0}' changes before the transaction is awaited, but this function can run later or again, and then reads the new value. Copy the variable to a local that does not change, or await the transaction first.");
 
     private static DiagnosticDescriptor Create(string id, string title, string message) => new(
-        id, title, message, "Mosaik", DiagnosticSeverity.Info, isEnabledByDefault: true, helpLinkUri: $"{Page}#{id.ToLowerInvariant()}");
+        id, title, message, "Mosaik", DiagnosticSeverity.Warning, isEnabledByDefault: true, helpLinkUri: $"{Page}#{id.ToLowerInvariant()}");
 
     // A release records the address of the repository that it was built from. Other builds link to the page's path in the checkout.
     private static string LocateManual()

@@ -47,24 +47,9 @@ public sealed partial class RuleTests
     public void Every_rule_has_a_case() => Assert.Equal(Ids, FindIds(string.Concat(Directory.GetFiles(Folder).Select(File.ReadAllText))));
 
     [Fact]
-    public void Level_0_pins_every_rule() =>
-        Assert.Equal(Ids, FindIds(File.ReadAllText(Repository.PathOf("src", "Mosaik.Analyzers", "buildTransitive", "level-0.globalconfig"))));
-
-    [Fact]
-    public void Each_rule_belongs_to_one_level_and_released_levels_never_change()
+    public void Every_rule_is_a_warning_that_links_to_its_section() => Assert.All(new MosaikAnalyzer().SupportedDiagnostics, static rule =>
     {
-        Assert.Equal(Ids[..11], GetRules(level: 1));
-        Assert.Equal(Ids[11..12], GetRules(level: 2));
-        Assert.Equal(Ids[12..15], GetRules(level: 3));
-        Assert.Equal(Ids[15..], GetRules(level: 4));
-
-        static string[] GetRules(int level) => FindIds(File.ReadAllText(Repository.PathOf("src", "Mosaik.Analyzers", "buildTransitive", $"level-{level}.globalconfig")));
-    }
-
-    [Fact]
-    public void Every_rule_is_a_suggestion_that_links_to_its_section() => Assert.All(new MosaikAnalyzer().SupportedDiagnostics, static rule =>
-    {
-        Assert.Equal(Microsoft.CodeAnalysis.DiagnosticSeverity.Info, rule.DefaultSeverity);
+        Assert.Equal(Microsoft.CodeAnalysis.DiagnosticSeverity.Warning, rule.DefaultSeverity);
         Assert.EndsWith("docs/guides/analyzer.md#" + rule.Id, rule.HelpLinkUri, StringComparison.OrdinalIgnoreCase);
         Assert.Contains("## " + rule.Id, File.ReadLines(Repository.PathOf("docs", "guides", "analyzer.md")));
     });

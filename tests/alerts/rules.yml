@@ -26,18 +26,6 @@ tests:
       - { expr: *firing, eval_time: 20m, exp_samples: [{ labels: '{alertname="MosaikDegraded"}', value: 1 }] }
       - { expr: *firing, eval_time: 21m, exp_samples: [] }
 
-  - name: A changed type alerts at once, although its finding is a notice
-    interval: 1m
-    input_series:
-      - series: mosaik_health_findings{network="n", instance="a", code="schema-changed", level="notice"}
-        values: 0 1 1 0
-      - series: mosaik_health_findings{network="n", instance="a", code="cluster-id-missing", level="notice"}
-        values: 1+0x3
-    promql_expr_test:
-      - { expr: *firing, eval_time: 0m, exp_samples: [] }
-      - { expr: *firing, eval_time: 1m, exp_samples: [{ labels: '{alertname="MosaikSchemaChanged"}', value: 1 }] }
-      - { expr: *firing, eval_time: 3m, exp_samples: [] }
-
   - name: A missing cluster id alerts after an hour, although its finding is a notice
     interval: 1m
     input_series:
