@@ -199,12 +199,10 @@ public sealed class OutboxModelTests
                 purchase.Status = name;
             if (call != Call.StoreWins && _random.Next(2) == 0)
                 Enqueue(name);
-            if (isStrict)
-                await FailAsync<InvalidOperationException>();
+            await FailAsync<InvalidOperationException>();
 
             // Only the application knows that it has abandoned the change.
-            if (isStrict || call == Call.StoreWins)
-                db.ChangeTracker.Clear();
+            db.ChangeTracker.Clear();
             await SaveAsync();
         }
 
