@@ -239,7 +239,6 @@ public sealed partial class Network
         var context = new StreamContext(Discovery, CreateLogger("Streams"))
         {
             Options = _options.Streams,
-            IsFormatImplicit = _options.Policy.IsFormatImplicit, // the format is AddMosaikCluster's default, not the user's choice
             IsFormatChosen = _options.IsFormatChosen,
             RejectsUnsafeTicketValidators = _options.Groups.Policy.IsStrict,
             DefaultFormat = _options.Format,

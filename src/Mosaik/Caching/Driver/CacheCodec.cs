@@ -22,12 +22,15 @@ internal sealed class CacheCodec(PostcardConverter keyConverter, ValueCodec? val
     : IDatumCodec<CacheMessage>, ILayoutFallback<CacheMessage>
 {
     /// <summary>
-    /// The schema of the key and value types, which peers compare to detect incompatible versions. Null if neither type contains a record,
-    /// enum or union.
+    /// The schema of the key and value types, which peers compare to detect incompatible versions. Null if the values are not JSON, and neither
+    /// type contains a record, enum or union.
     /// </summary>
-    public Layout? Layout { get; } = valueCodec?.Converter is { } converter
-        ? Layout.CreateForCompositeTypes([DescribeKeyType(keyConverter), ("value", LayoutUse.Message, converter)])
-        : Layout.CreateForCompositeTypes([DescribeKeyType(keyConverter)]);
+    public Layout? Layout { get; } = valueCodec switch
+    {
+        { Converter: { } converter } => Layout.CreateForCompositeTypes([DescribeKeyType(keyConverter), ("value", LayoutUse.Message, converter)]),
+        { JsonContract: { } contract } => JsonLayout.ExtendForMessages(Layout.CreateForCompositeTypes([DescribeKeyType(keyConverter)]), contract),
+        _ => Layout.CreateForCompositeTypes([DescribeKeyType(keyConverter)]),
+    };
 
     public void Encode(CacheMessage datum, IBufferWriter<byte> writer) => CacheWire.Encode(datum, writer);
 

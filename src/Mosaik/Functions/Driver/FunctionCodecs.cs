@@ -94,9 +94,7 @@ internal sealed class BodyCodec<T>(DatumFormat format)
         ? null
         : new(format.IsPostcard || (format is JsonFormat && typeof(T).IsAssignableTo(typeof(IDatum<T>))) ? null : format.GetCodec<T>());
 
-    public Layout? Layout => _isJson && _codec?.Inner is JsonDatumCodec<T> json
-        ? JsonLayout.Extend(keyLayout: null, json.ReadContract, LayoutCodec.MaxBytes)
-        : _codec?.Layout;
+    public Layout? Layout => _isJson && _codec?.Inner is JsonDatumCodec<T> json ? json.MessageLayout : _codec?.Layout;
 
     public byte[] Encode(T value, int maxBytes)
     {

@@ -37,14 +37,5 @@ internal sealed record FunctionSignature(string Format, bool IsIdempotent, int M
         ?? FindConflict("The caller cannot read the typed error", caller.Error, Error);
 
     private static string? FindConflict(string summary, Layout? receiver, Layout? sender) =>
-        sender is not null && (receiver?.FindConflict(sender) ?? FindRename(receiver, sender)) is { } conflict
-            ? $"{summary}. {conflict}"
-            : null;
-
-    // Other changes of JSON fail a call visibly, or affect only some messages.
-    private static string? FindRename(Layout? receiver, Layout sender) =>
-        JsonLayout.ExtractSchema(receiver) is { } read && JsonLayout.ExtractSchema(sender) is { } written && !read.Equals(written)
-        && JsonCompatibility.Compare(JsonSchema.FromLayout(read), JsonSchema.FromLayout(written)).Find(static change => change.Kind == JsonChangeKind.Renamed) is { } rename
-            ? $"The receiver expects the JSON property {rename.Absent?.Path}, and the sender writes {rename.Present?.Path}. {rename.Fix}."
-            : null;
+        MessageLayouts.FindConflict(receiver, sender) is { } conflict ? $"{summary}. {conflict}" : null;
 }

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Primitives;
 
@@ -26,6 +27,9 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
 
     /// <summary>Like <see cref="ReadContract"/>, but for the underlying type if <typeparamref name="T"/> is a nullable value type.</summary>
     public JsonTypeInfo? UnderlyingReadContract => field ??= readOptions.FindContract(typeof(T));
+
+    /// <summary>The schema that <see cref="MessageLayouts"/> compares, or null if it is too large.</summary>
+    public Layout? MessageLayout => field ??= JsonLayout.ExtendForMessages(keyLayout: null, ReadContract);
 
     /// <summary>Returns a codec that does not restore members without a public setter (see <see cref="JsonSetters"/>).</summary>
     public JsonDatumCodec<T> WithoutNonPublicSetters() => new(type, type.Options);

@@ -59,10 +59,10 @@ internal sealed class JsonLayout(bool recordsDefaults)
     /// Adds the role for a JSON value type to <paramref name="keyLayout"/>, the layout of a collection's key type. If the result would exceed
     /// <paramref name="maxBytes"/>, omits the full schema, and if necessary the whole role.
     /// </summary>
-    public static Layout? Extend(Layout? keyLayout, JsonTypeInfo type, int maxBytes)
+    public static Layout? Extend(Layout? keyLayout, JsonTypeInfo type, int maxBytes, ulong roleTag = 0)
     {
         var builder = new JsonLayout(recordsDefaults: false);
-        var schema = builder.BuildSchema(type, roleTag: 0);
+        var schema = builder.BuildSchema(type, roleTag);
 
         List<LayoutNode> nodes = [.. keyLayout?.Nodes ?? [new(NodeKind.Roles, "", [])]];
         var enumListIndex = builder.AppendEnumList(nodes, schema.Roles[0].Type);
@@ -78,6 +78,10 @@ internal sealed class JsonLayout(bool recordsDefaults)
             return layout.Encoded.Length <= maxBytes && Layout.Decode(layout.Encoded.Span) is not null ? layout : null;
         }
     }
+
+    /// <summary>Like <see cref="Extend"/>, but for <see cref="MessageLayouts"/>, which must know whether a receiver ignores the case of names.</summary>
+    public static Layout? ExtendForMessages(Layout? keyLayout, JsonTypeInfo type) =>
+        Extend(keyLayout, type, LayoutCodec.MaxBytes, type.Options.PropertyNameCaseInsensitive ? IgnoresCaseTag : 0);
 
     /// <summary>Like <see cref="Extend"/>, but for stored values: the layout also has a <see cref="JsonHistory"/> of this one release.</summary>
     public static Layout? ExtendWithHistory(Layout? keyLayout, JsonTypeInfo type, int maxBytes)

@@ -14,6 +14,10 @@ internal static class JsonNameCheck
         return HasForeignNames(document.RootElement, contract);
     }
 
+    /// <summary>Whether two naming policies could have derived the names from one property.</summary>
+    public static bool DifferOnlyInSpelling(string first, string second) =>
+        StringComparer.OrdinalIgnoreCase.Equals(RemoveSeparators(first), RemoveSeparators(second));
+
     private static bool HasForeignNames(JsonElement value, JsonTypeInfo? contract) => (value.ValueKind, contract) switch
     {
         (JsonValueKind.Array, { Kind: JsonTypeInfoKind.Enumerable }) =>
@@ -36,7 +40,7 @@ internal static class JsonNameCheck
                 if (HasForeignNames(propertyValue, property.GetValueContract()))
                     return true;
             }
-            else if (value.EnumerateObject().Any(other => StringComparer.OrdinalIgnoreCase.Equals(RemoveSeparators(other.Name), RemoveSeparators(property.Name))))
+            else if (value.EnumerateObject().Any(other => DifferOnlyInSpelling(other.Name, property.Name)))
             {
                 return true;
             }

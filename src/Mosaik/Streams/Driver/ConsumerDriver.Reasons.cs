@@ -19,7 +19,7 @@ internal sealed partial class ConsumerDriver<T>
 
     // Why a producer is not connected, as a phrase that follows its name. The consumer's loop owns the first table, and subscriptions the second.
     private readonly ConcurrentDictionary<PeerId, string> _rejectedProducers = [];
-    private readonly ConcurrentDictionary<PeerId, (string Text, bool IsNotAllowed)> _failedProducers = [];
+    private readonly ConcurrentDictionary<PeerId, (string Text, bool IsNotAllowed, string? TypeConflict)> _failedProducers = [];
 
     /// <summary>Why a read would wait now, or null if it would not.</summary>
     public string? WaitReason
@@ -36,16 +36,21 @@ internal sealed partial class ConsumerDriver<T>
         }
     }
 
-    public Finding? Diagnose() =>
-        _hasWaitedLong && (!_rejectedProducers.IsEmpty || _failedProducers.Any(static failure => failure.Value.IsNotAllowed))
-        && When.Subscribed().WaitReason is { } reason ? StreamHealth.CreateRejected(StreamId, reason) : null;
+    public Finding? Diagnose()
+    {
+        if (_failedProducers.OrderBy(static failure => failure.Key).FirstOrDefault(static failure => failure.Value.TypeConflict is not null)
+            is (var producer, { TypeConflict: { } conflict }))
+            return StreamHealth.CreateTypeMismatch(StreamId, producer, conflict);
+        return _hasWaitedLong && (!_rejectedProducers.IsEmpty || _failedProducers.Any(static failure => failure.Value.IsNotAllowed))
+            && When.Subscribed().WaitReason is { } reason ? StreamHealth.CreateRejected(StreamId, reason) : null;
+    }
 
     /// <summary>Records why a subscription has failed. Null means that the subscription has connected or stopped.</summary>
-    public void SetFailure(PeerId producer, string? problem, bool isNotAllowed = false)
+    public void SetFailure(PeerId producer, string? problem, bool isNotAllowed = false, string? typeConflict = null)
     {
         if (problem is not null)
         {
-            _failedProducers[producer] = (problem, isNotAllowed);
+            _failedProducers[producer] = (problem, isNotAllowed, typeConflict);
             return;
         }
 

@@ -47,8 +47,8 @@ internal sealed class FormatGuard(StreamContext context, StreamId stream, Format
         if (!MismatchedProducers.Any(peer => peer.StartedAt < context.Discovery.Driver.Local.Entry.StartedAt))
             return ComponentReadiness.Ready;
         return ComponentReadiness.NotReady(
-            "uses JSON, the default of AddMosaikCluster, but running nodes use postcard, the default of AddMosaik. To exchange messages with these "
-            + "nodes, set Mosaik:Format to Postcard. To change the format and lose messages during the update, set it to Json");
+            "uses JSON, the default format, but running nodes use postcard. To exchange messages with these "
+            + "nodes, set Mosaik:Format to Postcard (Format = DatumFormat.Postcard in code). To change the format and lose messages during the update, set it to Json");
     }
 
     public void Dispose()
@@ -67,6 +67,6 @@ internal sealed class FormatGuard(StreamContext context, StreamId stream, Format
             "format-mismatch", FindingLevel.Degraded, $"{Name} is open with two formats.",
             $"Some nodes use {mismatch.ProducerFormat}, and others use {mismatch.ConsumerFormat}.",
             "Nodes with different formats do not receive each other's messages or cache updates.",
-            "Set the same Format on all nodes. The default is Postcard with AddMosaik, and Json with AddMosaikCluster.");
+            "Set the same Format on all nodes. The default is Json. It is Postcard with RustCompatible, and in Mosaik 0.3 without AddMosaikCluster or SafeDefaults.");
     }
 }

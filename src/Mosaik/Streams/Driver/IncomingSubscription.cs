@@ -222,7 +222,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             SubscriptionEndReason.Refused when _layoutConflict is not null => $"has an incompatible type. {_layoutConflict.TrimEnd('.')}",
             SubscriptionEndReason.Refused => $"has sent data that this consumer rejects: {code}",
             _ => "cannot be reached",
-        }, isNotAllowed: outcome == SubscriptionEndReason.ClosedByPeer && code == CloseCode.NotAllowed);
+        }, isNotAllowed: outcome == SubscriptionEndReason.ClosedByPeer && code == CloseCode.NotAllowed, _layoutConflict);
         if (code == CloseCode.TooSlow && !_hasReportedTooSlow)
             ReportTooSlow();
         _hasReportedTooSlow = false;
@@ -257,7 +257,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         var initialReceivedCount = _receivedCount;
         var isBroadcast = _consumer.Options.ReceiveHooks is not null;
         IDisposable? slot = null;
-        _reachedLimit = null;
+        (_reachedLimit, _layoutConflict) = (null, null);
         try
         {
             var turn = new Completion<bool>(_context.Scheduler);
@@ -403,11 +403,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     /// </summary>
     private bool CheckLayoutCompatibility(ReadOnlySpan<byte> layoutBlock)
     {
-        _layoutConflict = null;
         var codec = _codec = _consumer.FindAdoptedCodec(_requestedStreamId) ?? _defaultCodec;
-        if (codec is not ILayoutSource { Layout: { } localLayout } || StreamLayout.Decode(layoutBlock) is not { } producerLayout)
-            return true;
-        if (localLayout.FindConflict(producerLayout) is not { } conflict)
+        if (StreamLayout.Decode(layoutBlock) is not { } producerLayout || MessageLayouts.FindConflict(MessageLayouts.Of(codec), producerLayout) is not { } conflict)
             return true;
         if ((codec as ILayoutFallback<T>)?.GetFallbackCodec(conflict) is { } fallback)
         {

@@ -313,7 +313,7 @@ internal sealed partial class ProducerDriver<T>
 
     private byte[] EncodeLayout()
     {
-        if (_codec is not ILayoutSource { Layout: { } layout })
+        if (MessageLayouts.Of(_codec) is not { } layout)
             return [];
         if (StreamLayout.Encode(layout) is { } block)
             return block;

@@ -25,11 +25,8 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.Format"/>
     public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
 
-    /// <summary>
-    /// Whether the application has not chosen a format, and <see cref="DefaultFormat"/> is JSON only because <c>AddMosaikCluster</c> defaults
-    /// to it. A format mismatch with a peer then affects the node's readiness.
-    /// </summary>
-    public bool IsFormatImplicit { get; init; }
+    /// <summary>Whether <see cref="DefaultFormat"/> is JSON only by default. A format mismatch with a peer then affects the node's readiness.</summary>
+    public bool IsFormatImplicit => !IsFormatChosen && !DefaultFormat.IsPostcard;
 
     /// <summary>Whether the application has set <see cref="DefaultFormat"/>. Consumers then adopt another format only until they see a producer with their own.</summary>
     public bool IsFormatChosen { get; init; }

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>The notices about a blocked stream. A standby producer and a deliberate access rule look the same, so they do not affect the health.</summary>
+/// <summary>The findings about a blocked stream. A standby producer and a deliberate access rule look like mistakes, so they are only notices.</summary>
 internal static class StreamHealth
 {
     /// <summary>Hundreds of streams may wait for one node, and must not displace other findings.</summary>
@@ -21,6 +21,12 @@ internal static class StreamHealth
         stream, "is blocked for a consumer by an access rule.", reason, "The consumer receives no messages.",
         "Compare the nodes' tags and tickets with AcceptIf, SubscribeIf, ProducersMust, ConsumersMust and Tickets.");
 
+    public static Finding CreateTypeMismatch(StreamId stream, PeerId producer, string conflict) => new(
+        "type-mismatch", FindingLevel.Degraded, $"{Describe(stream)} has a producer with an incompatible type.", conflict,
+        $"This node receives nothing from {producer:N}.", "Change the message type as the cause describes, or finish the rollout.");
+
+    private static string Describe(StreamId stream) => $"The stream '{stream.Name ?? stream.ToString("S", null)}'";
+
     private static Finding Create(StreamId stream, string condition, string cause, string impact, string fix) =>
-        new("stream-blocked", FindingLevel.Notice, $"The stream '{stream.Name ?? stream.ToString("S", null)}' {condition}", cause, impact, fix);
+        new("stream-blocked", FindingLevel.Notice, $"{Describe(stream)} {condition}", cause, impact, fix);
 }

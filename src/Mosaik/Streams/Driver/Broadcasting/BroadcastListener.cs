@@ -149,7 +149,7 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
     private sealed class Decoder(BroadcastListener<T> listener, PeerId sender, IDatumCodec<T> codec)
         : IDatumCodec<BroadcastEnvelope<T>>, ILayoutFallback<BroadcastEnvelope<T>>
     {
-        public Layout? Layout => (codec as ILayoutSource)?.Layout;
+        public Layout? Layout => MessageLayouts.Of(codec);
 
         /// <summary>Returns the decoder for a sender whose schema (layout) is incompatible, or null to reject that sender.</summary>
         public IDatumCodec<BroadcastEnvelope<T>>? GetFallbackCodec(string conflict) =>

@@ -72,7 +72,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
 
     public Type MessageType => typeof(T);
 
-    public Layout? Layout => (_codec as ILayoutSource)?.Layout;
+    public Layout? Layout => MessageLayouts.Of(_codec);
 
     /// <summary>Whether a message was sent recently enough to be replayed to a new listener.</summary>
     public bool HasRecentMessages
