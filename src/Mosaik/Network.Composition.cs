@@ -279,7 +279,7 @@ public sealed partial class Network
             DefaultFormat = _options.Format,
             QuotaPort = new NodeBudget(
                 QuotaSetting.Parse(_options.MemoryQuota),
-                _dataDirectory is null ? null : QuotaSetting.Parse(_options.DiskQuota),
+                _dataDirectory is null && !_options.UsesMachineDirectory ? null : QuotaSetting.Parse(_options.DiskQuota),
                 _options.ResourceProbe ?? (isSimulated ? null : new SystemProbe())),
             Zone = _options.Zone,
             Host = _options.Host ?? (_options.SharesStatus && !isSimulated && RecentNames.IsValidName(Environment.MachineName) ? Environment.MachineName : null),
@@ -289,10 +289,10 @@ public sealed partial class Network
             WaitForPeers = _options.WaitForPeers,
             VoteHandoverTimeout = _options.ShutdownTimeout * VoteHandoverFraction, // how long a stopping voter waits to be replaced
             QuorumHoldTime = _options.QuorumHoldTime,
-            DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : Safety.Available,
+            DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : _options.UsesMachineDirectory ? Safety.ThisMachine : Safety.Available,
             Meter = MosaikDiagnostics.GetMeter(_options.MeterFactory),
         };
-        context.Storage = _dataDirectory is null ? null : new NodeStorage(context, _dataDirectory);
+        AddStorage(context, isSimulated);
         var subsystem = new GroupsSubsystem(Local, context);
         _groups = subsystem.Groups;
         context.BackupPort = _options.ParseBackupSettings() is { } backup ? new NodeBackup(_groups, backup) { CreateAdjuster = Tables.Driver.QueueRestore.Create } : null;

@@ -17,6 +17,7 @@ using Mosaik.Simulation.Groups;
 using Mosaik.Simulation.Groups.Calm;
 using Mosaik.Simulation.Jobs;
 using Mosaik.Simulation.Journal;
+using Mosaik.Simulation.Machines;
 using Mosaik.Simulation.Migrations;
 using Mosaik.Simulation.Outbox;
 using Mosaik.Simulation.Persistence;
@@ -47,7 +48,7 @@ internal static class Worlds
         RestoreGuardScenarios.World, OutageFailoverScenario.World,
         new DatabaseWorld.Kind(), new DatabaseNodesWorld.Kind(), new DatabaseNodesWorld.RollbacksKind(), new DatabaseNodesWorld.TurnsKind(),
         new DatabaseNodesWorld.StopsKind(), new ApplicationWorldKind(hasDatabase: true),
-        new ApplicationWorldKind(), new FunctionsWorld.Kind(), new LoadWorld.Kind(),
+        new ApplicationWorldKind(), new FunctionsWorld.Kind(), new LoadWorld.Kind(), new MachineWorld.Kind(),
         FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, StartOrderScenarios.World,
         IsolationScenarios.World, RedoDamageScenarios.World, JobReleaseScenarios.World,

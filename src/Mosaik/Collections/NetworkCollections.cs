@@ -216,7 +216,7 @@ public sealed partial class NetworkCollections
     private ReaderAdoption? CreateAdoption(
         CollectionKind kind, StoreId store, CollectionOptions options, Type[] types, ValueCodec? valueCodec, Func<CollectionOptions, CollectionHandleContext> reopen)
     {
-        var nodeSafety = _context.DefaultSafety == Safety.Available ? null : _context.DefaultSafety;
+        var nodeSafety = _context.DefaultSafety == Safety.Available || _context.DefaultSafety == Safety.ThisMachine ? null : _context.DefaultSafety;
         var safety = options.ExplicitSafety ?? nodeSafety;
         DatumFormat?[] formats = valueCodec is null || options.Format is not null
             ? [options.Format]

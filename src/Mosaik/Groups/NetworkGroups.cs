@@ -255,6 +255,7 @@ public sealed partial class NetworkGroups
         if (adapter.Format.IsPostcard) // with this format, the state machine's type name is part of the group id
             _wireNames.Resolve(machine.GetType());
         var definition = CreateDefinition(key, callerKey, machine, adapter, options, sync);
+        Context.CheckMachineData?.Invoke(definition, options);
         var source = OpenMigrationSource(callerKey, machine, sync, options, definition.IdWithoutSafety);
         try
         {
@@ -356,6 +357,12 @@ public sealed partial class NetworkGroups
             options = options with { Safety = DefaultSafety, Role = defaultsToLearner ? GroupRole.Learner : options.Role };
         }
 
+        // In the machine directory, the file lock replaces a quorum of any size. A learner joins the writers' group even if it stores nothing.
+        if (DefaultSafety == Safety.ThisMachine && options.Safety is Safety.MajorityProfile && options.IsStored != false)
+            options = options with { Safety = Safety.ThisMachine };
+        else if (options is { IsStored: false, Role: not GroupRole.Learner } && options.Safety == Safety.ThisMachine)
+            options = options with { Safety = Safety.Available };
+
         var electionTimeout = options.ElectionTimeout ?? Context.Options.ElectionTimeout;
         if (options.Consensus is { InheritedElectionTimeout: null } consensus)
             options = options with { Consensus = consensus with { InheritedElectionTimeout = electionTimeout } };
@@ -364,12 +371,13 @@ public sealed partial class NetworkGroups
         return ApplyNodeConstraints(adjustedOptions ?? options);
     }
 
-    private bool IsPersisted(GroupOptions options) => Context.Storage is not null && (options.IsStored ?? true);
+    private bool IsPersisted(GroupOptions options) =>
+        Context.Storage is not null && (options.IsStored ?? true) && (DefaultSafety != Safety.ThisMachine || options.Safety == Safety.ThisMachine);
 
     /// <summary>Validates and adjusts the options that depend on this node's id and data directory.</summary>
     private GroupOptions ApplyNodeConstraints(GroupOptions options)
     {
-        if (options.IsStored == true && Context.Storage is null)
+        if (options.IsStored == true && !IsPersisted(options))
             throw new MosaikConfigurationException(nameof(options.IsStored), "is true, so NetworkOptions.DataDirectory must be set");
         if (options.Safety is not Safety.StrictProfile)
             return options;

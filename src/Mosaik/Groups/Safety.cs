@@ -34,6 +34,9 @@ public abstract record Safety
     /// </summary>
     internal static Safety Unspecified { get; } = new AvailableProfile();
 
+    /// <summary>The mode of the groups in the machine directory. The member count separates their ids from those of a node with one replica.</summary>
+    internal static Safety ThisMachine { get; } = new MajorityProfile(size: 1, members: 1);
+
     /// <summary>The digest that is part of the group id; null for <see cref="Available"/>.</summary>
     internal abstract UniqueId? Digest { get; }
 

@@ -5,6 +5,7 @@ using Mosaik.Groups.Driver.Clocks;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Migrating;
+using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Networking.Driver;
@@ -37,7 +38,10 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public Safety Safety => Volatile.Read(ref _joinedGroup).Safety;
 
     /// <summary>Whether the group's quorum is derived from the <c>Replicas</c> setting. All such groups run on the same nodes.</summary>
-    public bool UsesReplicasSetting => RequiresQuorum && Options.Safety == NodeContext.DefaultSafety;
+    public bool UsesReplicasSetting => RequiresQuorum && DirectoryLock is null && Options.Safety == NodeContext.DefaultSafety;
+
+    /// <summary>The group's lock in the machine directory, or null if the group is not stored there. Set before the loop starts.</summary>
+    public IDirectoryLock? DirectoryLock { get; set; }
 
     /// <summary>
     /// Whether the group is suspended on this node and therefore creates no bonds (connections to other members). Used only on the group's

@@ -97,6 +97,8 @@ internal sealed partial class GroupDriver
         gate.EndStep(_context.Now, _effects.Current);
         if (gate.NeedsId) // this node leads a history that has no id yet
             gate.AssignId(_context.Random, WallTime, _context.Now, _effects.Current);
+        if (gate.Claim is { HasWrites: true, History.AwaitsFirstWrite: true } && Journal is not null)
+            _context.DirectoryLock?.OnFirstWrite();
         if (gate.NeedsWallTime) // the group has just had its first write, or gained a quorum
             gate.RecordWallTime(WallTime, _context.Now, _effects.Current);
         UpdateReplacement(gate);

@@ -2,6 +2,7 @@ using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Lifecycle;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Waiting;
@@ -127,14 +128,22 @@ internal sealed partial class GroupDriver
             // Create the Raft core, and restore its state from the journal.
             _context.PrepareStateMachine?.Invoke();
             _context.PrepareStateMachine = null;
+            var isOnMachine = _localMember.Takeover is not null;
+            var history = isOnMachine && openedJournal is not null ? TakeoverCore.GetHistory(openedJournal, WallTime) : openedJournal?.History;
+            var applied = isOnMachine && Gate?.PendingDiscard is null && !_core.IsUnloaded ? _core.Committed : LogCursor.Zero;
+            var start = TakeoverCore.ChooseStart(applied, Gate?.Claim.History, openedJournal?.Log, history);
             if (Gate?.PendingDiscard is { } discard)
                 DiscardState(discard);
+            else if (start == TakeoverStart.Discard && Gate?.Claim is { } claim)
+                DiscardState(new HistoryDiscard(_context.LocalId, claim.Id, claim.HasWrites, AwaitsData: false));
             _core = new RaftCore(settings, _components.Log, _components.Machine, _context.Random, _components.Sync);
-            _calls.Attach(_core, _effects.Current);
+            _calls.Attach(_core, _effects.Current, keepsHistory: start == TakeoverStart.Continue);
             BackupPort?.Attach(_core);
             _retainedLogBudget.Enforce(_core);
             if (openedJournal is null)
                 _core.Start(_context.Now, _effects.Current);
+            else if (start == TakeoverStart.Continue)
+                _core.Start(openedJournal.HardState, openedJournal.Log, openedJournal.VoterSet, _context.Now, _effects.Current, applied);
             else
                 StartFromDisk(openedJournal);
             _context.Loading.End(isComplete: openedJournal is { IsNew: false });
@@ -142,7 +151,7 @@ internal sealed partial class GroupDriver
             // Each bootstrap or restore starts an independent Raft log, called a history. Raft must not mix histories, so the gate hides
             // members with another history from the core.
             _localMember.Gate = settings.IsMajorityMode
-                ? new HistoryGate(_core, settings.Member, _components.Log, _components.Machine, openedJournal?.History)
+                ? new HistoryGate(_core, settings.Member, _components.Log, _components.Machine, history) { IsInMachineDirectory = isOnMachine }
                 : null;
             Gate?.SkipDiscardedNumbers(_context.Now, _effects.Current); // after a restore, avoids reusing log indexes and revisions
             Gate?.RefreshClaim(_context.Now, _effects.Current); // tells the other members which history this member has
@@ -151,6 +160,8 @@ internal sealed partial class GroupDriver
             if (_context.Options.Tickets.Count > 0)
                 _core.SetAuthorized(isAuthorized: false, _context.Now, _effects.Current);
             UpdateQuota();
+            if (isOnMachine)
+                _bonds.ReconnectWithRole(settings.IsVoter ? GroupRole.Voter : GroupRole.Learner);
             _bonds.Start(); // the connections to the other members
             _localMember.UpdateSuspension(_bonds);
         }

@@ -8,6 +8,7 @@ using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Lifecycle;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Networking;
@@ -143,7 +144,9 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>Promotes this node to a voter if it is not a voter already. Thread-safe.</summary>
     public void BecomeVoter()
     {
-        if (_context.Options.Safety.AllowsVoter(_context.LocalId))
+        if (_localMember.Takeover is { } takeover)
+            takeover.BecomeWriter();
+        else if (_context.Options.Safety.AllowsVoter(_context.LocalId))
             _promotion.Request();
         _loop.Wake();
     }
@@ -270,6 +273,8 @@ internal sealed partial class GroupDriver : IBondObserver
         }
 
         _localMember.Advance(_core, _bonds);
+        if (_localMember is { Takeover: not null, Phase: MemberPhase.Joining or MemberPhase.Serving })
+            _core.TakeOver(_context.Now, _effects.Current); // has no effect on a learner or a leader
 
         // A new group may hold its first election early once there are no more members to wait for.
         var mayElectEarly = _core.MayStartEarly && _localMember.MayBootstrapEarly && _bonds.AreAllMembersBonded();

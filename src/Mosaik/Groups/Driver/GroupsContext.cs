@@ -39,6 +39,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The data directory, or null if groups are kept only in memory. Set before the node starts.</summary>
     public INodeStorage? Storage { get; set; }
 
+    /// <summary>Refuses a group that would start empty beside its data in the machine directory. Set before the node starts.</summary>
+    public Action<GroupDefinition, GroupOptions>? CheckMachineData { get; set; }
+
     /// <summary>The continuous backup, or null if neither a backup nor a restore is configured. Set before the node starts.</summary>
     public INodeBackup? BackupPort { get; set; }
 

@@ -41,6 +41,10 @@ internal sealed class LocalMemberManager(
     /// </summary>
     public HistoryGate? Gate { get; set; }
 
+    /// <summary>Takes the group's lock, or null if the group is not in the machine directory.</summary>
+    public TakeoverDriver? Takeover { get; } =
+        (context.DirectoryLock = storage?.CreateLock(context, isLeaving)) is { } directoryLock ? new(context, directoryLock) : null;
+
     public MemberPhase Phase => _lifecycle.Phase;
 
     public bool MustRestart => Phase == MemberPhase.Restarting;
@@ -50,11 +54,13 @@ internal sealed class LocalMemberManager(
 
     public TimeSpan NextDeadline => IsRestoring || _bootstrap is null
         ? TimeSpan.MaxValue
-        : TimeMath.Min(_lifecycle.AwaitsRejoin ? _rejoinTimer.Deadline : TimeSpan.MaxValue, _bootstrap.NextDeadline);
+        : TimeMath.Min(_lifecycle.AwaitsRejoin ? _rejoinTimer.Deadline : Takeover?.NextDeadline ?? TimeSpan.MaxValue, _bootstrap.NextDeadline);
 
     private BootstrapDecision Bootstrap => _bootstrap?.Decision ?? default;
 
     private bool IsRestoring => backup is { IsLoading: true } || context.Migrator is { IsLoading: true };
+
+    private bool MayOpenJournal => ConfigurationConflict is null && _lifecycle.MayOpenJournal;
 
     private bool IsRejoinDue => context.Now >= _rejoinTimer.Deadline;
 
@@ -72,23 +78,34 @@ internal sealed class LocalMemberManager(
         _lifecycle.OnStarting(IsRejoinDue);
 
         _disk = storage?.CreateMemberStorage(context, isLeaving);
+        if (Takeover is not null)
+        {
+            _definitions.Scan = null; // other processes change the directory
+            _lifecycle.OnJournalOpened(); // a learner's discarded history has no files, so the directory must not be archived for it
+        }
+
         if (_disk is not null)
             _definitions.Scan ??= await _disk.ScanAsync(registration).ConfigureAwait(false);
         _definitions.Prepare();
         context.Layouts?.ResetIfGroupChanged();
+        if (Takeover is not null)
+            await Takeover.StartAsync(MayOpenJournal).ConfigureAwait(false);
         var settings = components.Settings with
         {
+            IsVoter = Takeover?.IsHolder ?? components.Settings.IsVoter,
             Incarnation = context.Incarnation,
             InitialVoterCount = context.Safety.VoterCount,
             MaxBootstrapMembers = (context.Safety as Safety.MajorityProfile)?.Members ?? 0,
             Release = context.RequiresQuorum ? GroupLayouts.HashRelease(context.Layouts?.Local, components.Settings.MaxLevel) : null,
             MaxMeshSize = context.NodeContext.Options.MaxMeshSize,
         };
-        var journal = _disk is not null && _definitions.Conflict is null && _lifecycle.MayOpenJournal
+        var journal = _disk is not null && _definitions.Conflict is null && _lifecycle.MayOpenJournal && Takeover is not { IsHolder: false }
             ? await OpenJournalAsync(_disk, components, settings, shouldConvert: conversionTargetId == context.GroupId).ConfigureAwait(false)
             : null;
+        if (Takeover is not null && journal is null)
+            settings = settings with { IsVoter = false, IsDurable = false };
 
-        var origin = new MemberOrigin(context.Options.AllowBootstrap, journal is { IsReplacement: true }, _lifecycle.AwaitsOtherHistory);
+        var origin = new MemberOrigin(context.Options.AllowBootstrap, journal is { IsReplacement: true }, _lifecycle.AwaitsOtherHistory && Takeover is null);
         _bootstrap = new BootstrapDriver(context, _definitions, backup, origin) { Pacer = _pacer };
         return (settings with { AllowBootstrap = BootstrapCore.FindPermanentBan(origin) is null }, journal);
     }
@@ -106,9 +123,10 @@ internal sealed class LocalMemberManager(
         _definitions.Advance(core);
         if (_definitions.Resolution.Id != context.GroupId)
             _lifecycle.RequestRestart();
+        Takeover?.Advance(core, bonds, MayOpenJournal && !isLeaving());
         _lifecycle.RestartIfRecovered(
             isRejoinDue: _lifecycle.AwaitsRejoin && IsRejoinDue,
-            canOpenJournal: storage is not null && Journal is null && ConfigurationConflict is null);
+            canOpenJournal: storage is not null && Journal is null && ConfigurationConflict is null && Takeover is not { IsHolder: false });
         UpdateSuspension(bonds); // first, because the suspension is a fact of the bootstrap decision
 
         context.Migrator?.CheckCapacity(quota);
@@ -149,7 +167,8 @@ internal sealed class LocalMemberManager(
         // A restoring member stays listed as a voter, so that the other voters wait for it instead of starting a second restore.
         if (!MustRestart && !IsRestoring)
             _definitions.Announce(core, isStored: Journal is not null, mayRestore: context.NodeContext.RestoreSource is not null && backup is { MayStartEmpty: false });
-        return _lifecycle.EndStep(core.Status with { History = Gate?.Claim.History, Conflict = Gate?.Conflict }, core.IsUnloaded, Bootstrap);
+        var bootstrap = core.Leader is null && Takeover?.WaitReason is { } reason ? Bootstrap with { Reason = reason } : Bootstrap;
+        return _lifecycle.EndStep(core.Status with { History = Gate?.Claim.History, Conflict = Gate?.Conflict }, core.IsUnloaded, bootstrap);
     }
 
     /// <summary>Logs new history conflicts, and requests a restart if the local history must be discarded. Runs in each loop iteration.</summary>
@@ -181,6 +200,8 @@ internal sealed class LocalMemberManager(
         _pacer.Release();
         if (Journal is { } journal)
             await journal.CloseAsync(cause).ConfigureAwait(false);
+        if (Journal is not null || cause is not null || isLeaving()) // a learner that restarts keeps the lock that it has just taken
+            context.DirectoryLock?.Release();
         Journal = null;
     }
 

@@ -61,6 +61,14 @@ internal record DataType(string Name, params string[] Roles)
     {
         options.ThrowIfClient();
         var safety = options.IsSafetySet ? options.Safety : nodeDefault;
+        if (safety == Safety.ThisMachine && options is { IsStored: false, Role: not GroupRole.Learner }) // the file lock needs the files
+        {
+            OptionCheck.Require(
+                PartitionHazard is null, nameof(options.IsStored),
+                $"must not be false for the {Name.Replace('-', ' ')} \"{name}\" on a node without Replicas, because only the machine directory gives it one leader");
+            safety = Safety.Available;
+        }
+
         OptionCheck.Require(
             PartitionHazard is null || safety != Safety.Available, nameof(options.Safety),
             $"must be Majority or Strict for the {Name.Replace('-', ' ')} \"{name}\", or both sides of a network partition could {PartitionHazard}. "

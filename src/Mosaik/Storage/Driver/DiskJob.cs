@@ -1,3 +1,5 @@
+using Mosaik.Groups.Driver.Ports;
+
 namespace Mosaik.Storage.Driver;
 
 /// <summary>Work that blocks on the disk, and therefore runs on a thread of <see cref="DiskWorkers"/>.</summary>
@@ -5,6 +7,9 @@ internal sealed class DiskJob(Action body)
 {
     /// <summary>Whether the job opens or creates a group's directory. Only a few such jobs run concurrently.</summary>
     public bool OpensGroup { get; init; }
+
+    /// <summary>The lock that must still be valid before the job touches a file; null outside the machine directory.</summary>
+    public IDirectoryLock? RequiredLock { get; set; }
 
     public Exception? Error { get; private set; }
 
@@ -19,6 +24,7 @@ internal sealed class DiskJob(Action body)
     {
         try
         {
+            RequiredLock?.Verify();
             work();
         }
         catch (Exception error)

@@ -38,6 +38,7 @@ internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, 
     public void Start(DiskJob job)
     {
         _runningCount++;
+        job.RequiredLock = context.DirectoryLock;
         workers.Start(job, OnJobCompleted);
     }
 
@@ -46,6 +47,7 @@ internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, 
     {
         var request = new BatchRequest(group, writer, batch, _flushLock, _onJobCompleted ??= OnJobCompleted);
         _runningCount++;
+        request.Job.RequiredLock = context.DirectoryLock;
         flusher.StartBatch(request);
         return request.Job;
     }

@@ -15,7 +15,7 @@ namespace Mosaik.Storage.Driver;
 
 /// <summary>The data directory of a node: its lock, its identity, and its groups' directories (docs/protocol/storage.md). Thread-safe.</summary>
 internal sealed class NodeDataDirectory(
-    IDisk groupsDirectory, IDisposable directoryLock, SecretKey key, JournalLimits limits, TaskScheduler scheduler) : IDisposable
+    IDisk groupsDirectory, IDisposable? directoryLock, SecretKey? key, JournalLimits limits, TaskScheduler scheduler) : IDisposable
 {
     public const string GroupsDirectoryName = "groups";
 
@@ -29,8 +29,8 @@ internal sealed class NodeDataDirectory(
     private readonly Dictionary<GroupId, Completion> _reservations = [];
     private bool _isDisposed;
 
-    /// <summary>The node's identity key.</summary>
-    public SecretKey Key { get; } = key;
+    /// <summary>The node's identity key, or null in the machine directory.</summary>
+    public SecretKey? Key { get; } = key;
 
     public required IDisk Root { get; init; }
 
@@ -95,6 +95,18 @@ internal sealed class NodeDataDirectory(
         {
             directoryLock?.Dispose();
         }
+    }
+
+    /// <summary>Opens a directory that several processes use. It stores no identity, and its groups never share a redo log.</summary>
+    public static NodeDataDirectory OpenShared(IDisk disk, DiskOverrides overrides, RandomSource random, TaskScheduler scheduler, TimeProvider time, ILogger logger)
+    {
+        var workers = new DiskWorkers(scheduler, overrides.Latency);
+        return new(disk.OpenDirectory(GroupsDirectoryName), directoryLock: null, key: null, overrides.Limits, scheduler)
+        {
+            Root = disk,
+            Workers = workers,
+            Flusher = new SharedFlusher(disk, overrides.Limits with { SharedFlushThreshold = int.MaxValue }, workers.Start, time, random, logger),
+        };
     }
 
     /// <summary>Reserves a group's directory for exclusive use. An earlier instance of the group may still be writing to it.</summary>
@@ -220,6 +232,6 @@ internal sealed class NodeDataDirectory(
         if (!_isDisposed || _reservations.Count > 0)
             return;
         Workers.Close();
-        directoryLock.Dispose();
+        directoryLock?.Dispose();
     }
 }

@@ -9,10 +9,10 @@ internal static class StorageExtensions
     extension(GroupsContext node)
     {
         /// <summary>The data directory, or null if groups are kept only in memory.</summary>
-        public NodeDataDirectory? DataDirectory => ((NodeStorage?)node.Storage)?.DataDirectory;
+        public NodeDataDirectory? DataDirectory => (node.Storage as NodeStorage)?.DataDirectory ?? (node.Storage as MachineStorage)?.DataDirectory;
 
         /// <summary>The names that the .NET host registers, or null without a host or a data directory.</summary>
-        public RegisteredNames? RegisteredNames => ((NodeStorage?)node.Storage)?.RegisteredNames;
+        public RegisteredNames? RegisteredNames => (node.Storage as NodeStorage)?.RegisteredNames;
     }
 
     extension(GroupContext group)

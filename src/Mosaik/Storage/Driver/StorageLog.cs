@@ -70,6 +70,9 @@ internal static partial class StorageLog
         + "{MaxCopies} copies from rollbacks that were at least as large. Recover their data, and delete the files named *.lost-*.")]
     public static partial void LostStateNotSetAside(ILogger logger, GroupId group, ulong count, string folder, int maxCopies);
 
+    [LoggerMessage(EventId = 4109, Message = "This network stores its data in '{Folder}'. To delete the data, run 'mosaik reset' with the network's name.")]
+    public static partial void StoresOnMachine(ILogger logger, LogLevel level, string folder);
+
     [LoggerMessage(4106, LogLevel.Warning,
         "Group {Group:N}: the directory '{Folder}' is a stale copy and could not be marked as such. Delete it "
         + "before you restart the node.", EventName = "NotMarked")]

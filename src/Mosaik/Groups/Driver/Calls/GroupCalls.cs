@@ -45,10 +45,10 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     private bool CanResubmitRedirected => _redirectedCalls.Count > 0 && !_core.ShouldPauseCalls;
 
     /// <inheritdoc cref="CallRetrier.Attach"/>
-    public void Attach(RaftCore core, RaftEffects effects)
+    public void Attach(RaftCore core, RaftEffects effects, bool keepsHistory)
     {
         _core = core;
-        _retrier.Attach(core, effects);
+        _retrier.Attach(core, effects, keepsHistory);
     }
 
     /// <summary>Returns the next time at which paused commands may be submitted or a waiting call may time out.</summary>

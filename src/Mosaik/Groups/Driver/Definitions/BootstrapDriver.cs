@@ -48,6 +48,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             Origin = origin,
             HasLeader = core.Leader is not null,
             IsSuspended = context.IsSuspended,
+            HoldsDirectory = context.DirectoryLock is { IsHeld: true },
             IsOutsideCluster = isNew && !context.NodeContext.Cluster.AllowsBootstrap(context.RequiresQuorum),
             IsAwaitingTurn = Pacer.IsWaiting,
         };
@@ -113,7 +114,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             Announcements = ObserveAnnouncements(attempt),
             ConnectedMembers = Array.ConvertAll(members, static bond => bond.PeerId),
             ConnectedVoters = [.. voters.Select(static bond => bond.PeerId)],
-            AreAllMembersConnected = definitions.Resolution.ConversionSource is not null && bonds.AreAllMembersBonded(), // only a conversion asks
+            AreAllMembersConnected = (definitions.Resolution.ConversionSource is not null || context.DirectoryLock is not null) && bonds.AreAllMembersBonded(),
             ConnectedVoterWithData = Array.Find(members, bond => bond.Extension?.Role == GroupRole.Voter && gate?.BelongsToHistory(bond.PeerId) == true)?.PeerId,
             FormerMembers = definitions.Scan?.ConversionSourceMembers ?? [],
             IsClusterIdConfigured = context.NodeContext.ClusterId is not null,

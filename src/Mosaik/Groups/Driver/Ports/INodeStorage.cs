@@ -5,7 +5,11 @@ namespace Mosaik.Groups.Driver.Ports;
 /// <summary>What consensus needs from a node's data directory. The <c>Storage</c> module implements it. Thread-safe.</summary>
 internal interface INodeStorage
 {
-    IClusterIdStore ClusterIds { get; }
+    /// <summary>The file of cluster ids, or null in the machine directory, which belongs to no cluster.</summary>
+    IClusterIdStore? ClusterIds { get; }
+
+    /// <summary>Creates a group's lock if other processes use the same directory. Otherwise returns null.</summary>
+    IDirectoryLock? CreateLock(GroupContext group, Func<bool> isLeaving) => null;
 
     /// <summary>Announces the stored groups before the node contacts any peer. Returns false if there are none. The call blocks.</summary>
     bool TryAnnounceStoredGroups();

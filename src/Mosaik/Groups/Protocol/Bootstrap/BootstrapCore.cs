@@ -25,6 +25,9 @@ internal sealed class BootstrapCore
     // After a disaster, the surviving nodes of other services still gossip the entries of the destroyed replicas for minutes.
     private static readonly TimeSpan PeerEntryRenewalTimeout = TimeSpan.FromSeconds(30);
 
+    // Short, because a process that is stopped at a breakpoint never answers.
+    private static readonly TimeSpan MachineDiscoveryTimeout = TimeSpan.FromMilliseconds(500);
+
     private static readonly BootstrapDecision OutsideCluster = new(
         BootstrapCause.OutsideCluster,
         "Mosaik:ClusterId is set, and this node has no data of that cluster yet, so it waits for the replicas that do; "
@@ -86,8 +89,27 @@ internal sealed class BootstrapCore
     private static string FormatPeers(IReadOnlyList<PeerId> peers) =>
         string.Join(", ", peers.Take(3).Select(static p => p.ToString("N", null))) + (peers.Count > 3 ? " and others" : "");
 
+    /// <summary>
+    /// The lock in the machine directory rules out a second group, so its holder needs no witnesses. It only gives the other processes time to
+    /// announce a group of the same name with other settings.
+    /// </summary>
+    private BootstrapDecision DecideForHolder()
+    {
+        if (_view.Backup is { } source) // the source of a migration, or related data
+        {
+            var migrates = source.ShouldRestore && _facts.Progress == LocalProgress.None;
+            return new(migrates ? BootstrapCause.Migrates : BootstrapCause.AwaitsBackup, source.Reason) { PostponesTimeouts = source.PostponesTimeouts };
+        }
+
+        return _view.AreAllMembersConnected || _view.Elapsed >= MachineDiscoveryTimeout
+            ? new(BootstrapCause.Allowed)
+            : new(BootstrapCause.AwaitsDiscovery, "this node looks for the other processes of its network");
+    }
+
     private BootstrapDecision DecideForVoter()
     {
+        if (_facts.HoldsDirectory)
+            return DecideForHolder();
         if (_view.UnsupportedPeer is { } unsupportedPeer)
             return new(BootstrapCause.UnsupportedPeer, $"it may exist on {unsupportedPeer}, which {ContactFault.ReleaseCause}");
         if (DescribeExistingGroup() is { } refusalReason)

@@ -20,6 +20,9 @@ internal readonly record struct BootstrapFacts
 
     public bool IsSuspended { get; init; }
 
+    /// <summary>Whether the member holds the group's lock in the machine directory.</summary>
+    public bool HoldsDirectory { get; init; }
+
     /// <summary>Whether <c>ClusterId</c> is set, but the node has not found that cluster or, for a group with a quorum, has none of its data.</summary>
     public bool IsOutsideCluster { get; init; }
 

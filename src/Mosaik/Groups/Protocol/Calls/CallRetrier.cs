@@ -78,8 +78,15 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     private bool IsSameLeaderAlive => _core.Term == _submissionTerm && _core.LastLeaderContactAt > _inDoubtSince;
 
     /// <summary>Switches to a new Raft core. The previous core must already have failed all its calls.</summary>
-    public void Attach(RaftCore next, RaftEffects effects)
+    /// <remarks>With <paramref name="keepsHistory"/>, the new core continues the same log, in which the in-doubt calls can be looked up.</remarks>
+    public void Attach(RaftCore next, RaftEffects effects, bool keepsHistory = false)
     {
+        if (keepsHistory)
+        {
+            _core = next;
+            return;
+        }
+
         // Fail the in-doubt calls. The new core may have an unrelated log, so their outcome can no longer be determined.
         foreach (var call in _waitingWrites.Where(static call => call.Phase == RetryPhase.InDoubt))
             Complete(call, call.Failure, effects);

@@ -42,6 +42,12 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private GroupMember? _conflictingLeader;
     private bool _isKeptByOperator; // an operator has chosen the local history, so _conflictingLeader no longer fences it
 
+    /// <summary>
+    /// Whether the group is in the machine directory, whose files outrank every peer. No member is fenced then, and the voter neither
+    /// discards its log nor talks to another voter.
+    /// </summary>
+    public bool IsInMachineDirectory { get; init; }
+
     /// <summary>The description of the local log that is sent to peers. The instance is replaced only when its content changes.</summary>
     public HistoryClaim Claim { get; private set; } = HistoryClaim.Empty;
 
@@ -64,6 +70,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     public bool NeedsWallTime => (_hasApplicationWrites && _history is { AwaitsFirstWrite: true }) || (_servingSinceUnixMs == 0 && HasReachableQuorum);
 
     private bool HasReachableQuorum => core.Voters.Count > 0 && core.CanReachQuorum;
+
+    private bool HoldsDirectory => IsInMachineDirectory && core.CanVote;
 
     private bool IsFenced => _history?.FencedBy is not null || (_conflictingLeader is not null && !_isKeptByOperator);
 
@@ -375,13 +383,17 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         while (TryUpdateClaim());
 
         // If the local history has lost, fence the core immediately, so that it acknowledges nothing during the rest of this step.
-        PendingDiscard ??= _peers.Values.FirstOrDefault(LosesToPeer) is { } winner ? CreateDiscard(winner) : null;
+        PendingDiscard ??= !HoldsDirectory && _peers.Values.FirstOrDefault(LosesToPeer) is { } winner ? CreateDiscard(winner) : null;
         var isStopped = IsFenced || PendingDiscard is not null;
         core.SetFenced(isStopped, now, effects);
         core.IsHeld = _history?.ActiveHold is not null;
         foreach (var peer in _peers.Values)
-            UpdateVisibility(peer, !isStopped && AllowsRaftTraffic(peer.Relation) && peer.Member != _conflictingLeader, now, effects);
-        Conflict = PendingDiscard is null ? FindConflict() : null;
+        {
+            var isRival = peer.Member == _conflictingLeader || (HoldsDirectory && peer.IsVoter);
+            UpdateVisibility(peer, !isStopped && AllowsRaftTraffic(peer.Relation) && !isRival, now, effects);
+        }
+
+        Conflict = PendingDiscard is null && !IsInMachineDirectory ? FindConflict() : null;
     }
 
     private HistoryConflict? FindConflict()
@@ -408,7 +420,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             return;
         if (peer.Relation == HistoryRelation.Same)
             _history = _history?.Merge(history) ?? history;
-        else if (peer is { Relation: HistoryRelation.LocalIsYounger, IsVoter: true })
+        else if (peer is { Relation: HistoryRelation.LocalIsYounger, IsVoter: true } && !IsInMachineDirectory)
             _history = _history?.WithFence(history.Id);
     }
 

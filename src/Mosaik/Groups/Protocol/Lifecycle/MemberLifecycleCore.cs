@@ -14,6 +14,7 @@ namespace Mosaik.Groups.Protocol.Lifecycle;
 /// <list type="bullet">
 /// <item>The group already exists under another id. This can happen because the id is derived from the group's configuration.</item>
 /// <item>A suspension that prevented opening the journal is lifted.</item>
+/// <item>This process has taken the group's lock in the machine directory.</item>
 /// <item>This node converts the data that it stored without a quorum into the new group's initial state.</item>
 /// <item>The local <i>history</i> is discarded in favor of another. A history is the log since the last bootstrap, restore or recovery.</item>
 /// </list>

@@ -36,8 +36,10 @@ internal sealed partial class RaftCore
     /// Starts a member that has a disk, and applies the committed entries. From now on, each <see cref="Flush"/> issues a write request.
     /// The state machine has already loaded the snapshot. <paramref name="log"/> holds the entries after the snapshot, and
     /// <paramref name="voterSet"/> is the configuration entry that was in effect at the snapshot (Majority mode only).
+    /// After a takeover, the state machine may instead have applied the entries up to <paramref name="applied"/>.
     /// </summary>
-    public void Start(in HardState state, ILogStore log, (LogIndex Index, ConfigEntry Entry)? voterSet, TimeSpan now, RaftEffects effects)
+    public void Start(
+        in HardState state, ILogStore log, (LogIndex Index, ConfigEntry Entry)? voterSet, TimeSpan now, RaftEffects effects, LogCursor? applied = null)
     {
         BeginInput(now, effects);
 
@@ -53,7 +55,7 @@ internal sealed partial class RaftCore
 
         // In Available mode, a restarted member waits for the peers that it knew before it takes part in elections.
         _restartBarrier.Restore(knownPeers);
-        _log.Restore(log, commitIndex, voterSet);
+        _log.Restore(log, commitIndex, voterSet, applied);
         _partitionTieBreak.Restore(knownPeers);
         _verifier.Start();
         _electionTimer.Start(knowsVoterSet: _log.Configs.Current is not null);

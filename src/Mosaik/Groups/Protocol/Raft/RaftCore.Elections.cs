@@ -82,6 +82,28 @@ internal sealed partial class RaftCore
         EndInput();
     }
 
+    /// <summary>
+    /// Elects the member that holds the group's lock in the machine directory, and makes it the only voter. Unlike a recovery, this continues
+    /// the history and its terms, because the member has started from the files of the previous voter.
+    /// </summary>
+    public void TakeOver(TimeSpan now, RaftEffects effects)
+    {
+        BeginInput(now, effects);
+        if (Role != RaftRole.Leader && MayCampaign && _quorum.MayRequestVotes(_log.Last))
+        {
+            if (_quorum.IsOutsider(_settings.Member))
+            {
+                BecomeFollower(_term.Next);
+                var isAppended = _log.TryAppend(new LogEntry(_term, ConfigEntry.CreateRecovery(_settings.Member, _log.Configs.Last).Encode()));
+                Invariant.Always(isAppended, "a takeover may follow any voter set");
+            }
+
+            BecomeCandidate();
+        }
+
+        EndInput();
+    }
+
     /// <summary>Whether the log ends with the entry that made this member the only voter in the given term.</summary>
     public bool EndsWithRecovery(Term term) => _log.Last.Term == term
         && _log.Configs.FindEntry(_log.Last.Index.Value) is { Change: ConfigChangeKind.Rebuild, VoterSet.Count: 1 } recoveryEntry

@@ -24,13 +24,17 @@ internal sealed partial class RaftLog
     /// <param name="source">The log on the disk, which is released afterwards.</param>
     /// <param name="commitIndex">The persisted commit index.</param>
     /// <param name="snapshotConfig">In Majority mode, the configuration entry of the restored snapshot, and its index.</param>
-    public void Restore(ILogStore source, LogIndex commitIndex, (LogIndex Index, ConfigEntry Entry)? snapshotConfig)
+    /// <param name="applied">
+    /// The last entry that the state machine has already applied, or null. If it is set, nothing is replayed, and the later entries are
+    /// applied when they are committed again, so that the application sees each of them once.
+    /// </param>
+    public void Restore(ILogStore source, LogIndex commitIndex, (LogIndex Index, ConfigEntry Entry)? snapshotConfig, LogCursor? applied = null)
     {
         PendingWrite = new WriteRequest();
         var start = source.Available.Start; // the last compacted index, or 0
         var end = source.Last;
         Committed = new LogCursor(source.TermAt(start).GetValueOrDefault(), start);
-        if (!start.IsZero)
+        if (!start.IsZero && applied is null)
             _machine.OnSnapshotLoaded(Committed);
         _durableIndex = end.Index;
         _store.ResetTo(Committed);
@@ -42,7 +46,10 @@ internal sealed partial class RaftLog
         while (Last.Index < end.Index)
         {
             AppendNextSlice(source);
-            ApplyUpTo(Math.Min(commitIndex.Value, Last.Index.Value), isReplay: true, logEnd: end);
+            if (applied is { } position)
+                Committed = position.Index < Last.Index ? position : Last;
+            else
+                ApplyUpTo(Math.Min(commitIndex.Value, Last.Index.Value), isReplay: true, logEnd: end);
             Configs.Commit(Committed.Index.Value);
             _onCommitted();
         }
