@@ -124,6 +124,7 @@ internal static class Program
             GroupCommands.Create(),
             ClusterCommands.Create(),
             BackupCommands.Create(),
+            ResetCommand.Create(),
             DatabaseCommands.Create(),
             JobsCommand.Create(),
             DhtCommand.Create(),

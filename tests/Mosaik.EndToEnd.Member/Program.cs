@@ -4,6 +4,7 @@
 //   Mosaik.EndToEnd.Member table NAME CHECKPOINT [PEER...]     (see TableMember)
 //   Mosaik.EndToEnd.Member forward NETWORK LISTEN PEER         (see Forwarder)
 //   Mosaik.EndToEnd.Member contend NAME DIRECTORY [PEER...]    (see ContendingMember)
+//   Mosaik.EndToEnd.Member machine NETWORK [FIRST]             (see MachineWriter)
 //
 // eng/compat runs this program beside the latest release's own build of it.
 // MEMBER_DATA in the environment names its data directory.
@@ -36,6 +37,12 @@ if (args is ["forward", var networkName, var listen, var contact])
 if (args is ["contend", var contender, var directory, .. var rivals])
 {
     await ContendingMember.RunAsync(contender, directory, rivals);
+    return;
+}
+
+if (args is ["machine", var machineNetwork, .. var firstNumber])
+{
+    await MachineWriter.RunAsync(machineNetwork, firstNumber is [var first] ? long.Parse(first, CultureInfo.InvariantCulture) : null);
     return;
 }
 

@@ -36,6 +36,9 @@ internal sealed record NodeDirectory(string Path, PeerId Peer, NetworkId Network
         ? [.. Directory.EnumerateDirectories(groups).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsId).Select(GroupId.From).Order()]
         : [];
 
+    /// <summary>Opens a data directory or a machine directory for reading its groups. A machine directory names no node and no network.</summary>
+    public static NodeDirectory OpenToRead(string path) => MachineDirectory.IsAt(path) ? new(path, Peer: default, Network: default) : Open(path);
+
     /// <summary>Opens a data directory. Throws if the path is not a data directory.</summary>
     public static NodeDirectory Open(string path) => Find(path) ?? throw new ToolException(Directory.Exists(path)
         ? $"'{path}' is not a data directory: it has no file named 'node'; use the directory that the node is started with"

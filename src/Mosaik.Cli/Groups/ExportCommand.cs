@@ -44,7 +44,7 @@ internal static class ExportCommand
 
     private static void Run(ParseResult parseResult, CancellationToken cancellation)
     {
-        var (node, name) = (NodeDirectory.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory)), parseResult.GetRequiredValue(GroupCommands.Group));
+        var (node, name) = (NodeDirectory.OpenToRead(parseResult.GetRequiredValue(GroupCommands.DataDirectory)), parseResult.GetRequiredValue(GroupCommands.Group));
         var path = TablePath.Parse(name) is { } parsed && node.FindGroups(name) is [] && node.FindGroups(parsed.Database) is not [] ? parsed : null;
         var id = node.ResolveGroup(path?.Database ?? name);
         using var directory = node.CaptureGroup(id); // a frozen, read-only view of the files

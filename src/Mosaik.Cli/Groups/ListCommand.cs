@@ -29,7 +29,7 @@ internal static class ListCommand
 
     private static int Run(ParseResult parseResult)
     {
-        var node = NodeDirectory.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory));
+        var node = NodeDirectory.OpenToRead(parseResult.GetRequiredValue(GroupCommands.DataDirectory));
         var output = parseResult.InvocationConfiguration.Output;
         var isRunning = node.IsInUse;
         var isJson = parseResult.GetValue(NodeOptions.Json);
@@ -57,7 +57,8 @@ internal static class ListCommand
 
         if (isJson)
             return ExitCode.Success;
-        output.WriteLine($"node {node.Peer:S} of network {node.Network:S}, {(isRunning ? "running" : "not running")}");
+        if (node.Network != default)
+            output.WriteLine($"node {node.Peer:S} of network {node.Network:S}, {(isRunning ? "running" : "not running")}");
         output.WriteLine(table.RowCount == 0 ? "no groups" : string.Join(output.NewLine, table.RenderLines(int.MaxValue, table.RowCount)));
         return ExitCode.Success;
     }

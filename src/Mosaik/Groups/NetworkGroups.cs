@@ -360,7 +360,7 @@ public sealed partial class NetworkGroups
         // In the machine directory, the file lock replaces a quorum of any size. A learner joins the writers' group even if it stores nothing.
         if (DefaultSafety == Safety.ThisMachine && options.Safety is Safety.MajorityProfile && options.IsStored != false)
             options = options with { Safety = Safety.ThisMachine };
-        else if (options is { IsStored: false, Role: not GroupRole.Learner } && options.Safety == Safety.ThisMachine)
+        else if (DefaultSafety == Safety.ThisMachine && options.Safety == DefaultSafety && options is { IsStored: false, Role: not GroupRole.Learner })
             options = options with { Safety = Safety.Available };
 
         var electionTimeout = options.ElectionTimeout ?? Context.Options.ElectionTimeout;

@@ -3,6 +3,7 @@ using Mosaik.DistributedLock;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Quic;
+using Mosaik.Simulation.Deployments;
 using Mosaik.Simulation.Disks;
 using Mosaik.Simulation.Groups;
 using Mosaik.Storage.Protocol;
@@ -139,7 +140,7 @@ internal sealed class MachineWorld(ulong seed, RunOptions options) : NodeWorld(s
         }
 
         CheckPrefix(process.Journal.Values, 0, _commands, process);
-        if (process.Group.Status is { IsLeader: true, Core.Term.Value: var term } && !_leaders.TryAdd(term, process.Name))
+        if (process.Group.When.Status.Current is { IsLeader: true, Core.Term.Value: var term } && !_leaders.TryAdd(term, process.Name))
             Check(_leaders[term] == process.Name, "a term has one leader", $"{_leaders[term]} and {process.Name} have led term {term}");
     }
 
@@ -279,7 +280,7 @@ internal sealed class MachineWorld(ulong seed, RunOptions options) : NodeWorld(s
 
         public Table<long, long> Table { get; } = network.Collections.Table<long, long>("table");
 
-        public Group<long, Unit, Unit> Group { get; } = network.Groups.Join(GroupKey.FromName("journal"), journal);
+        public Group<long, Unit, Unit> Group { get; } = network.Groups.Join(GroupKey.FromSecret("a secret that only the journal has"), journal);
 
         public MosaikLockProvider Locks { get; } = new(network);
 

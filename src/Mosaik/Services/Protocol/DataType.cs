@@ -61,7 +61,7 @@ internal record DataType(string Name, params string[] Roles)
     {
         options.ThrowIfClient();
         var safety = options.IsSafetySet ? options.Safety : nodeDefault;
-        if (safety == Safety.ThisMachine && options is { IsStored: false, Role: not GroupRole.Learner }) // the file lock needs the files
+        if (nodeDefault == Safety.ThisMachine && safety == nodeDefault && options is { IsStored: false, Role: not GroupRole.Learner }) // the file lock needs the files
         {
             OptionCheck.Require(
                 PartitionHazard is null, nameof(options.IsStored),

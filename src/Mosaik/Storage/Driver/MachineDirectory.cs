@@ -3,10 +3,8 @@ using System.Text;
 using Mosaik.FileSystem;
 using Mosaik.FileSystem.Driver;
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
-using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Storage.Driver;
 
@@ -28,10 +26,14 @@ internal sealed class MachineDirectory(string location, IDisk? simulatedRoot, Ne
 
     private string Prefix => $"{Convert.ToHexStringLower(network.AsSpan()[..16])}-";
 
+    /// <summary>Whether a path has the name and the layout of a machine directory.</summary>
+    public static bool IsAt(string path) => new DirectoryInfo(path).Name.Split('-') is [{ Length: 32 }, "user" or { Length: 16 }]
+        && Directory.Exists(Path.Combine(path, NodeDataDirectory.GroupsDirectoryName));
+
     /// <summary>Returns the name of the directory for a configured key. Without one, the name does not depend on the user key, which may be deleted.</summary>
     public string GetName(string? key) => Prefix + (key is null
         ? "user"
-        : Convert.ToHexStringLower(HMACSHA256.HashData(Encoding.UTF8.GetBytes($"{NetworkKey.Parse(key)}"), network.AsSpan()).AsSpan(0, 8)));
+        : Convert.ToHexStringLower(HMACSHA256.HashData(Encoding.UTF8.GetBytes(NetworkKey.Parse(key)), network.AsSpan()).AsSpan(0, 8)));
 
     /// <summary>Returns the names of the network's existing directories.</summary>
     public IEnumerable<string> List() => simulatedRoot is not null || (Path.IsPathFullyQualified(location) && Directory.Exists(location))
@@ -57,39 +59,42 @@ internal sealed class MachineDirectory(string location, IDisk? simulatedRoot, Ne
         return groups;
     }
 
-    /// <summary>Deletes a directory of the real file system. Returns the process that prevents this, or null.</summary>
-    public string? Delete(string name)
+    /// <summary>Deletes the network's directories from the real file system. Returns the process that prevents this, or null.</summary>
+    public string? Delete()
     {
-        var path = GetPath(name);
-        var target = name.EndsWith(DeletedSuffix, StringComparison.Ordinal) ? path : path + DeletedSuffix;
         List<IDisposable> locks = [];
         try
         {
-            var groups = Open(name).OpenDirectory(NodeDataDirectory.GroupsDirectoryName);
-            foreach (var group in groups.ListDirectories().Select(groups.OpenDirectory))
+            foreach (var groups in List().Select(name => Open(name).OpenDirectory(NodeDataDirectory.GroupsDirectoryName)))
             {
-                if (group.TryLock() is not { } handle)
-                    return DirectoryLock.DescribeHolder(group);
-                locks.Add(handle);
+                foreach (var group in groups.ListDirectories().Select(groups.OpenDirectory))
+                {
+                    if (group.TryLock() is not { } handle)
+                        return DirectoryLock.DescribeHolder(group);
+                    locks.Add(handle);
+                }
             }
 
-            // Renaming first makes the deletion atomic. Windows instead refuses to rename a directory in which any process has an open file.
+            // Renaming first makes the deletion atomic. Windows refuses to rename a directory in which any process has an open file.
             if (OperatingSystem.IsWindows())
                 locks.ForEach(static handle => handle.Dispose());
-            if (target != path)
-            {
-                if (Directory.Exists(target))
-                    Directory.Delete(target, recursive: true); // left by an interrupted deletion
-                Directory.Move(path, target);
-            }
+            DeleteRenamed(); // left by an interrupted deletion
+            foreach (var path in List().Select(GetPath))
+                Directory.Move(path, path + DeletedSuffix);
         }
         finally
         {
             locks.ForEach(static handle => handle.Dispose());
         }
 
-        Directory.Delete(target, recursive: true);
+        DeleteRenamed();
         return null;
+    }
+
+    private void DeleteRenamed()
+    {
+        foreach (var name in List().Where(static name => name.EndsWith(DeletedSuffix, StringComparison.Ordinal)))
+            Directory.Delete(GetPath(name), recursive: true);
     }
 
     private static string GetFolder(Environment.SpecialFolder folder) => Environment.GetFolderPath(folder, Environment.SpecialFolderOption.DoNotVerify);

@@ -1,0 +1,114 @@
+using System.Diagnostics;
+using System.Globalization;
+
+namespace Mosaik.EndToEnd.Tests;
+
+/// <summary>Real processes that have only a network name share a machine directory.</summary>
+[Collection("many processes")] // two cores can run only one such test at a time
+[Slow]
+public sealed class MachineDirectoryTests : IAsyncDisposable
+{
+    private const string Member = "Mosaik.EndToEnd.Member";
+
+    private readonly DirectoryInfo _home = Directory.CreateTempSubdirectory();
+    private readonly string _name = $"machine-{Guid.NewGuid()}";
+    private readonly List<ToolProcess> _started = [];
+
+    public MachineDirectoryTests() => Assert.SkipWhen(
+        OperatingSystem.IsWindows() && Environment.GetEnvironmentVariable("WINEPREFIX") is null, "Windows cannot give a process another home directory.");
+
+    private Dictionary<string, string> Variables => new(StringComparer.Ordinal) { ["HOME"] = _home.FullName };
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var process in _started)
+            await process.DisposeAsync();
+        _home.Delete(recursive: true);
+    }
+
+    [Fact]
+    public async Task No_acknowledged_write_is_lost_while_five_writers_are_killed_paused_and_restarted()
+    {
+        const int minFaults = 20;
+        var writes = OperatingSystem.IsWindows() ? 5000 : 100_000;
+        var random = new Random(1);
+        var running = Enumerable.Range(0, 5).Select(_ => StartWriter()).ToList();
+        var (faults, watch) = (0, Stopwatch.StartNew());
+        for (; faults < minFaults || _started.Sum(static process => process.Lines) < writes; faults++)
+        {
+            await Task.WhenAll(running.Select(process => process.LinesAsync(process.Lines + (writes / 200))));
+
+            // The oldest process is the most likely to hold the lock.
+            var victim = running[random.Next(2) == 0 ? 0 : random.Next(running.Count)];
+            List<ToolProcess> victims = faults % 10 == 9 ? [.. running] : [victim];
+            var fault = random.Next(4);
+            if (fault == 0 && victims.Count == 1 && !OperatingSystem.IsWindows())
+            {
+                await victim.SignalAsync("STOP");
+                await Task.Delay(random.Next(2500)); // the length of the fault
+                await victim.SignalAsync("CONT");
+                continue;
+            }
+
+            victims.ForEach(fault == 1 ? static process => process.CloseInput() : static process => process.Kill());
+            var exitCodes = await Task.WhenAll(victims.Select(static process => process.ExitAsync()));
+            Assert.True(fault != 1 || exitCodes.All(static code => code == 0), string.Join('\n', victims.Select(static process => process.Errors)));
+            running = [.. running.Except(victims), .. victims.Select(_ => StartWriter())];
+        }
+
+        running.ForEach(static process => process.Kill());
+        await Task.WhenAll(running.Select(static process => process.ExitAsync()));
+        var acknowledged = _started.SelectMany(static process => process.Output.Split('\n').SkipLast(1).Select(Parse)).ToList();
+        var stored = await ReadAsync();
+
+        TestContext.Current.TestOutputHelper?.WriteLine($"{acknowledged.Count} writes and {faults} faults in {watch.Elapsed.TotalSeconds:F0} s");
+        Assert.InRange(acknowledged.Count, writes, int.MaxValue);
+        Assert.Empty(acknowledged.Except(stored));
+        Assert.Equal(stored.Count, stored.Distinct().Count());
+    }
+
+    [Fact]
+    public async Task The_cli_inspects_and_changes_the_data_and_resets_it_only_when_it_is_unused()
+    {
+        var writer = StartWriter();
+        await writer.ErrorsContainAsync("stores its data in");
+        var path = writer.Errors.Split('\'')[1];
+        string[] network = ["--network", _name, "--reach", "this-machine"];
+        await RunToolAsync(0, ["status", .. network]);
+        await RunToolAsync(0, ["vec", "push", "numbers", "7", .. network]);
+        Assert.Contains("uses the data of", (await RunToolAsync(1, "reset", _name)).Errors, StringComparison.Ordinal);
+        writer.CloseInput();
+        Assert.Equal(0, await writer.ExitAsync());
+
+        Assert.Contains(7, await ReadAsync());
+        Assert.Contains("numbers", (await RunToolAsync(0, "group", "list", "--data", path)).Output, StringComparison.Ordinal);
+        var export = Path.Combine(_home.FullName, "numbers.jsonl");
+        await RunToolAsync(0, "group", "export", "numbers", export, "--data", path);
+        Assert.NotEmpty(await File.ReadAllLinesAsync(export));
+        Assert.Contains(path, (await RunToolAsync(0, "reset", _name)).Output, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(path));
+        Assert.Empty(await ReadAsync());
+    }
+
+    private static long Parse(string text) => long.Parse(text, CultureInfo.InvariantCulture);
+
+    private ToolProcess StartWriter()
+    {
+        _started.Add(ToolProcess.Sample(Variables, Member, "machine", _name, $"{(_started.Count + 1) * 1_000_000}"));
+        return _started[^1];
+    }
+
+    private async Task<List<long>> ReadAsync()
+    {
+        await using var reader = ToolProcess.Sample(Variables, Member, "machine", _name);
+        Assert.True(await reader.ExitAsync() == 0, reader.Errors);
+        return [.. reader.Output.Split(' ', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).Select(Parse)];
+    }
+
+    private async Task<(string Output, string Errors)> RunToolAsync(int exitCode, params string[] arguments)
+    {
+        await using var tool = ToolProcess.Mosaik(Variables, arguments);
+        Assert.True(await tool.ExitAsync() == exitCode, $"{string.Join(' ', arguments)}: {tool.Output}\n{tool.Errors}");
+        return (tool.Output, tool.Errors);
+    }
+}
