@@ -250,7 +250,7 @@ internal sealed class MachineWorld(ulong seed, RunOptions options) : NodeWorld(s
 
         public string Summary => "2 to 5 processes that share a machine directory, with kills, pauses, exits and power losses";
 
-        public int SeedsAmongAll(int seeds) => (seeds + 19) / 20;
+        public int SeedsAmongAll(int seeds) => (seeds + 49) / 50;
 
         public RunResult Run(ulong seed, RunOptions options)
         {

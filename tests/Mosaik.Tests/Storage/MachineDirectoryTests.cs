@@ -192,7 +192,7 @@ public sealed class MachineDirectoryTests : IDisposable
         await Notes(first).PushBackAsync("a");
         await first.DisposeAsync();
 
-        NetworkOptions stored = new() { Replicas = 1, Key = Key, Disk = new() { Disk = new FakeDisk(RandomSource.Cryptographic).Root } };
+        NetworkOptions stored = new() { Replicas = 1, Key = Key, SecretKey = SecretKey.FromText(Key), Disk = new() { Disk = new FakeDisk(RandomSource.Cryptographic).Root } };
         (NetworkOptions, CollectionOptions)[] changes = [(stored, new()), (new() { Key = Key }, new()), (new(), new() { Safety = Safety.Available })];
         foreach (var (network, collection) in changes)
         {
