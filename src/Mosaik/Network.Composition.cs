@@ -32,6 +32,7 @@ using Mosaik.Quotas.Driver;
 using Mosaik.Quotas.Protocol;
 using Mosaik.Services.Driver;
 using Mosaik.Storage.Driver;
+using Mosaik.Streams;
 using Mosaik.Streams.Driver;
 using Mosaik.Waiting;
 
@@ -242,6 +243,7 @@ public sealed partial class Network
             IsFormatChosen = _options.IsFormatChosen,
             RejectsUnsafeTicketValidators = _options.Groups.Policy.IsStrict,
             DefaultFormat = _options.Format,
+            DefaultLagPolicy = _options.RustCompatible || _options.Streams.EmulatesRust ? LagPolicy.Disconnect : LagPolicy.SlowProducer,
             Metrics = new StreamMetrics(MosaikDiagnostics.GetMeter(_options.MeterFactory), NetworkId),
             GetFailure = () => Local.Failure,
             StoppingToken = _termination.Token,

@@ -54,7 +54,7 @@ internal static class Worlds
         IsolationScenarios.World, RedoDamageScenarios.World, JobReleaseScenarios.World,
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,
         new GroupMigrationsWorldKind(), new BestProducersWorldKind(), GroupScripts.Compaction, GroupScripts.SlowBond, StreamScripts.Stall,
-        new ConvergenceWorld.Kind(), RaftWorldKind.Feed, new FirstMessageWorld.Kind(), new SharingWorldKind(),
+        new ConvergenceWorld.Kind(), RaftWorldKind.Feed, new FirstMessageWorld.Kind(), new CyclesWorld.Kind(), new SharingWorldKind(),
         new SparseWorld(new ConvergenceWorld.Kind()), new SparseWorld(new DisastersWorldKind()), new SparseWorld(new DeploymentsWorldKind()),
         .. VariantWorld.Of(
             new DiscoveryWorldKind(null, isMixed: true), new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true),

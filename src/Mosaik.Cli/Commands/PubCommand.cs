@@ -25,7 +25,7 @@ internal static class PubCommand
     {
         HelpName = "slow|disconnect|skip",
         Description = "How to handle a subscriber that cannot keep up: 'slow' applies backpressure, "
-            + "so that it receives every line; 'disconnect' disconnects it; 'skip' drops lines for it. Default: slow.",
+            + "so that it receives every line (mosaik sub needs --wait); 'disconnect' disconnects it; 'skip' drops lines for it. Default: slow.",
         CustomParser = static result => NodeOptions.ParseChoice(
             result, result.Tokens[0].Value, ("slow", LagPolicy.SlowProducer), ("disconnect", LagPolicy.Disconnect), ("skip", LagPolicy.Skip)),
     };
@@ -43,7 +43,7 @@ internal static class PubCommand
 
     private static readonly Option<TimeSpan?> StallTimeout = NodeOptions.CreateDurationOption(
         "--stall",
-        "Disconnects a subscriber that blocks the publisher and makes no progress for this long. Default: 5s.");
+        "Disconnects a subscriber that blocks the publisher and makes no progress for this long. Default: never with --lagging slow, and otherwise 5s.");
 
     private static readonly Option<bool> Text = new("--text")
     {
@@ -88,7 +88,7 @@ internal static class PubCommand
             BufferSize = parseResult.GetValue(Buffer) ?? defaults.BufferSize,
             MaxBufferedBytes = parseResult.GetValue(BufferBytes) ?? defaults.MaxBufferedBytes,
             MaxConsumers = parseResult.GetValue(MaxSubscribers) ?? defaults.MaxConsumers,
-            StallTimeout = parseResult.GetValue(StallTimeout) ?? defaults.StallTimeout,
+            ChosenStallTimeout = parseResult.GetValue(StallTimeout),
             AcceptIf = StreamOptions.CreatePeerFilter(parseResult),
             UndeliveredSink = undeliveredSink,
         };

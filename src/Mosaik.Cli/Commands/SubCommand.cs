@@ -22,7 +22,12 @@ internal static class SubCommand
 
     private static readonly Option<bool> DropOldest = new("--drop-oldest")
     {
-        Description = "Drops the oldest lines when the output queue is full, instead of slowing down the publishers.",
+        Description = "Drops the oldest lines when the output queue is full, instead of falling behind.",
+    };
+
+    private static readonly Option<bool> Wait = new("--wait")
+    {
+        Description = "Makes the publishers wait for this command, so that it prints every line however slow its output is.",
     };
 
     private static readonly ListOption<string> Equal = new("--equal")
@@ -57,9 +62,9 @@ internal static class SubCommand
         var command = new Command(
             "sub",
             "Subscribes to a stream and prints the lines or JSON messages of all its publishers to stdout. "
-            + "The command is an ordinary consumer, so it can bring a producer online and set its pace.")
+            + "The command can bring a producer online. Without --wait, it slows no producer, and is disconnected if it falls far behind.")
         {
-            NodeOptions.Network, NodeOptions.Stream, Count, Queue, DropOldest, Equal, From, To, DecodesBase64, InitialBackoff, MaxBackoff,
+            NodeOptions.Network, NodeOptions.Stream, Count, Queue, DropOldest, Wait, Equal, From, To, DecodesBase64, InitialBackoff, MaxBackoff,
         };
         StreamOptions.AddTo(command);
         command.Validators.Add(static result =>
@@ -114,6 +119,7 @@ internal static class SubCommand
             OtherCodec = new(jsonCodec),
             QueueSize = parseResult.GetValue(Queue) ?? defaults.QueueSize,
             QueueFullMode = parseResult.GetValue(DropOldest) ? QueueFullMode.DropOldest : QueueFullMode.Wait,
+            IsObserver = !parseResult.GetValue(Wait),
             SubscribeIf = StreamOptions.CreatePeerFilter(parseResult),
             SkipUndecodable = true, // a line that is not valid UTF-8 cannot match a filter
             Backoff = () => new ExponentialBackoff { Initial = initialBackoff, Cap = maxBackoff },

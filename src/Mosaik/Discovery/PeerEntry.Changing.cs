@@ -74,7 +74,7 @@ public sealed partial class PeerEntry
     public PeerEntry AddTicket(DateTimeOffset now, Ticket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
-        return Tickets.ContainsKey(ticket.Id) ? this : WithTickets(Tickets.Add(ticket.Id, ticket), now);
+        return AllTickets.ContainsKey(ticket.Id) ? this : WithTickets(AllTickets.Add(ticket.Id, ticket), now);
     }
 
     /// <summary>Returns a copy of this entry with a ticket removed.</summary>
@@ -82,7 +82,7 @@ public sealed partial class PeerEntry
     /// <param name="ticketId">The id of the ticket.</param>
     /// <returns>The new entry, or this entry if it has no such ticket.</returns>
     public PeerEntry RemoveTicket(DateTimeOffset now, UniqueId ticketId) =>
-        Tickets.ContainsKey(ticketId) ? WithTickets(Tickets.Remove(ticketId), now) : this;
+        AllTickets.ContainsKey(ticketId) ? WithTickets(AllTickets.Remove(ticketId), now) : this;
 
     /// <summary>Returns a copy of this entry without the tickets of a class.</summary>
     /// <param name="now">The current time.</param>
@@ -90,8 +90,8 @@ public sealed partial class PeerEntry
     /// <returns>The new entry, or this entry if it has no tickets of that class.</returns>
     public PeerEntry RemoveTicketsOf(DateTimeOffset now, TicketClass ticketClass)
     {
-        var remainingTickets = Tickets.RemoveRange(TicketsOf(ticketClass).Select(static t => t.Id).ToArray());
-        return remainingTickets.Count == Tickets.Count ? this : WithTickets(remainingTickets, now);
+        var remainingTickets = AllTickets.RemoveRange(TicketsOf(ticketClass).Select(static t => t.Id).ToArray());
+        return remainingTickets.Count == AllTickets.Count ? this : WithTickets(remainingTickets, now);
     }
 
     /// <summary>Returns a copy of this entry in which a ticket replaces all tickets of its class.</summary>
@@ -104,7 +104,7 @@ public sealed partial class PeerEntry
         Ticket[] oldTickets = [.. TicketsOf(ticket.Class)];
         if (oldTickets.Length == 1 && oldTickets[0].Equals(ticket))
             return this;
-        return WithTickets(Tickets.RemoveRange(oldTickets.Select(static t => t.Id)).SetItem(ticket.Id, ticket), now);
+        return WithTickets(AllTickets.RemoveRange(oldTickets.Select(static t => t.Id)).SetItem(ticket.Id, ticket), now);
     }
 
     /// <summary>Adds or removes ids by splicing the encoded bytes, which avoids decoding an entry that may list thousands of streams.</summary>

@@ -27,7 +27,7 @@ public sealed partial class PeerEntry
     private PeerEntry Rewrite(EntryLayout layout, ImmutableSortedSet<UniqueId> functions, PeerVersion version)
     {
         var ids = functions.SelectMany(static id => id.AsSpan().ToArray()).ToArray();
-        var tickets = Tickets.RemoveRange(TicketsOf(Descriptions.FunctionsClass).Select(static t => t.Id));
+        var tickets = AllTickets.RemoveRange(TicketsOf(Descriptions.FunctionsClass).Select(static t => t.Id));
         var suffix = ProtocolVersion.AsSpan().TrimStart("0123456789.");
         var bytes = _bytes.Span;
         var writer = new PostcardWriter(stackalloc byte[1024]);

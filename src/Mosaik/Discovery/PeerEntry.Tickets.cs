@@ -18,7 +18,7 @@ public sealed partial class PeerEntry
     /// <summary>Returns the tickets of a class, ordered by id.</summary>
     /// <param name="ticketClass">The class.</param>
     /// <returns>The tickets.</returns>
-    public IEnumerable<Ticket> TicketsOf(TicketClass ticketClass) => Tickets.Values.Where(t => t.Class == ticketClass);
+    public IEnumerable<Ticket> TicketsOf(TicketClass ticketClass) => AllTickets.Values.Where(t => t.Class == ticketClass);
 
     /// <summary>Returns the tickets of a class that satisfy a predicate.</summary>
     /// <param name="ticketClass">The class.</param>

@@ -71,14 +71,18 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     /// <summary>The groups that the node is a member of.</summary>
     public ImmutableSortedSet<GroupId> Groups => field ??= DecodeIds(_layout.Groups, static raw => GroupId.FromRaw(raw));
 
-    /// <summary>The node's tickets, keyed by ticket id.</summary>
-    public ImmutableSortedDictionary<UniqueId, Ticket> Tickets => field ??= DecodeTickets();
+    /// <summary>The node's tickets, keyed by ticket id. The tickets that Mosaik uses for its own bookkeeping are omitted.</summary>
+    public ImmutableSortedDictionary<UniqueId, Ticket> Tickets =>
+        field ??= AllTickets.RemoveRange(AllTickets.Where(static ticket => Descriptions.IsExemptFromLimits(ticket.Value.Class)).Select(static ticket => ticket.Key));
 
     /// <summary>The BLAKE3 hash of the encoded entry. The node signs this hash.</summary>
     public UniqueId Digest => UniqueId.Hash(_bytes.Span);
 
     /// <summary>The encoded entry.</summary>
     public ReadOnlyMemory<byte> Bytes => _bytes;
+
+    /// <summary>Like <see cref="Tickets"/>, with Mosaik's own tickets.</summary>
+    internal ImmutableSortedDictionary<UniqueId, Ticket> AllTickets => field ??= DecodeTickets();
 
     internal PeerEntryLayout Layout => _layout;
 

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver;
@@ -84,13 +85,17 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     }
 
     /// <inheritdoc/>
-    public override bool TryRead([MaybeNullWhen(false)] out T item) => _driver.TryTake(out item);
+    public override bool TryRead([MaybeNullWhen(false)] out T item)
+    {
+        _driver.MarkCallerOccasionally();
+        return _driver.TryTake(out item);
+    }
 
     /// <summary>Reads a message if one is available, and otherwise reports why not. Never waits.</summary>
     /// <param name="item">The message, if the result is <see cref="ReceiveResult.Item"/>.</param>
     public ReceiveResult TryReceive([MaybeNull] out T item)
     {
-        if (_driver.TryTake(out item))
+        if (TryRead(out item))
             return ReceiveResult.Item;
         return _driver.Queue.IsCompleted ? ReceiveResult.Closed : ReceiveResult.Empty;
     }
@@ -98,23 +103,21 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// <summary>Reads as many of the available messages as fit into a buffer. Never waits.</summary>
     /// <param name="items">The buffer that receives the messages.</param>
     /// <returns>The number of messages read.</returns>
-    public int TryReceiveMany(Span<T> items) => _driver.TakeMany(items);
+    public int TryReceiveMany(Span<T> items)
+    {
+        _driver.MarkCaller();
+        return _driver.TakeMany(items);
+    }
 
     /// <inheritdoc/>
     /// <exception cref="ChannelClosedException">The node has failed, and no messages remain.</exception>
     /// <exception cref="InvalidOperationException">Another read is pending.</exception>
     public override ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken = default)
     {
-        try
-        {
-            return _driver.Queue.WaitToReadAsync(cancellationToken);
-        }
-        catch (InvalidOperationException error)
-        {
-            throw new InvalidOperationException(
-                "Another read is already pending on this consumer. Read from one place at a time, or create a "
-                + "consumer for each reader.", error);
-        }
+        var wait = WaitForMessageAsync(cancellationToken);
+        if (!wait.IsCompleted)
+            _driver.MarkCaller();
+        return wait;
     }
 
     /// <summary>Reads the next message, waiting until one is available.</summary>
@@ -126,7 +129,10 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled<T>(cancellationToken);
-        return _driver.TryTake(out var item) ? new ValueTask<T>(item) : WaitAndReadAsync(cancellationToken);
+        if (TryRead(out var item))
+            return new ValueTask<T>(item);
+        _driver.MarkCaller();
+        return WaitAndReadAsync(cancellationToken);
     }
 
     /// <summary>
@@ -136,15 +142,15 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// <param name="cancellationToken">A token that cancels the wait without consuming a message.</param>
     /// <returns>The number of messages read, or 0 if the stream is closed and no messages remain.</returns>
     /// <exception cref="InvalidOperationException">Another read is pending.</exception>
-    public async ValueTask<int> ReadBatchAsync(Memory<T> items, CancellationToken cancellationToken = default)
+    public ValueTask<int> ReadBatchAsync(Memory<T> items, CancellationToken cancellationToken = default)
     {
-        if (items.IsEmpty)
-            throw new ArgumentException("The buffer must have room for at least one message.", nameof(items));
-        while (await WaitToReadAsync(cancellationToken).ConfigureAwait(false))
-            if (TryReceiveMany(items.Span) is var count and > 0)
-                return count;
-        return 0;
+        _driver.MarkCaller();
+        return WaitAndReadBatchAsync(items, cancellationToken);
     }
+
+    /// <inheritdoc/>
+    public override IAsyncEnumerable<T> ReadAllAsync(CancellationToken cancellationToken = default) =>
+        ReadingScope.Enumerate(scope => ReadInScopeAsync(scope, cancellationToken));
 
     /// <summary>
     /// Yields messages until the consumer or its network is closed. The enumeration throws if it is cancelled or the
@@ -153,12 +159,8 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// </summary>
     /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     /// <exception cref="ChannelClosedException">The node has failed, and no messages remain.</exception>
-    public async IAsyncEnumerator<T> GetAsyncEnumerator(CancellationToken cancellationToken = default)
-    {
-        while (await WaitToReadAsync(cancellationToken).ConfigureAwait(false))
-            while (TryRead(out var item))
-                yield return item;
-    }
+    public IAsyncEnumerator<T> GetAsyncEnumerator(CancellationToken cancellationToken = default) =>
+        ReadInScopeAsync(ReadingScope.Begin(), CancellationToken.None).GetAsyncEnumerator(cancellationToken);
 
     /// <summary>
     /// Evaluates <see cref="ConsumerOptions{T}.SubscribeIf"/>, <see cref="ConsumerOptions{T}.RankBy"/> and the ticket validators again for all
@@ -172,10 +174,43 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
+    internal async IAsyncEnumerable<T> ReadInScopeAsync(ReadingScope scope, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        if (_driver.Reader is { } reader)
+            scope.TakeOver(reader);
+        while (await WaitForMessageAsync(cancellationToken).ConfigureAwait(false))
+            while (_driver.TryTake(out var item))
+                yield return item;
+    }
+
+    private ValueTask<bool> WaitForMessageAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return _driver.Queue.WaitToReadAsync(cancellationToken);
+        }
+        catch (InvalidOperationException error)
+        {
+            throw new InvalidOperationException(
+                "Another read is already pending on this consumer. Read from one place at a time, or create a "
+                + "consumer for each reader.", error);
+        }
+    }
+
+    private async ValueTask<int> WaitAndReadBatchAsync(Memory<T> items, CancellationToken cancellationToken)
+    {
+        if (items.IsEmpty)
+            throw new ArgumentException("The buffer must have room for at least one message.", nameof(items));
+        while (await WaitForMessageAsync(cancellationToken).ConfigureAwait(false))
+            if (_driver.TakeMany(items.Span) is var count and > 0)
+                return count;
+        return 0;
+    }
+
     private async ValueTask<T> WaitAndReadAsync(CancellationToken cancellationToken)
     {
-        while (await WaitToReadAsync(cancellationToken).ConfigureAwait(false))
-            if (TryRead(out var item))
+        while (await WaitForMessageAsync(cancellationToken).ConfigureAwait(false))
+            if (_driver.TryTake(out var item))
                 return item;
         throw _driver.CreateClosedException();
     }

@@ -40,7 +40,7 @@ public sealed record ConsumerOptions<T>
     /// <summary>
     /// The number of bytes to buffer beyond <see cref="QueueSize"/> for producers that do not wait for slow consumers.
     /// Rust producers disconnect a consumer that is 1024 messages behind, so the consumer keeps reading from them up to
-    /// this limit. The default is 64 MiB.
+    /// this limit. It also applies to the messages that a closed connection has left. The default is 64 MiB.
     /// </summary>
     public long MaxReadAheadBytes { get; init; } = 64L * 1024 * 1024;
 
@@ -58,8 +58,8 @@ public sealed record ConsumerOptions<T>
     public Action<DatumLoss>? OnLoss { get; init; }
 
     /// <summary>
-    /// Whether <see cref="OnLoss"/> is also invoked for lost connections, with
-    /// <see cref="DatumLossCause.Disconnected"/>. The default is false.
+    /// Whether <see cref="OnLoss"/> is invoked for each lost connection, with <see cref="DatumLossCause.Disconnected"/>. The default is false, so
+    /// it is invoked only after a reconnection, if the consumer has missed messages.
     /// </summary>
     public bool ReportDisconnects { get; init; }
 
@@ -126,6 +126,9 @@ public sealed record ConsumerOptions<T>
     /// <see cref="StreamsOptions.Backoff"/>.
     /// </summary>
     public Func<IBackoff>? Backoff { get; init; }
+
+    /// <summary>Whether the producers must never wait for this consumer, and disconnect it instead when it is far behind.</summary>
+    internal bool IsObserver { get; init; }
 
     /// <summary>Per-connection receive hooks, which only broadcasts set.</summary>
     internal IReceiveHooks<T>? ReceiveHooks { get; init; }

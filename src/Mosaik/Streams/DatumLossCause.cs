@@ -16,8 +16,8 @@ public enum DatumLossCause
     TooSlow = 2,
 
     /// <summary>
-    /// The connection was lost without a graceful shutdown of the producer. Messages sent before the consumer
-    /// reconnects are lost. This cause is reported only if <see cref="ConsumerOptions{T}.ReportDisconnects"/> is true.
+    /// The consumer has reconnected to a producer, and has missed the messages that were sent in between. With
+    /// <see cref="ConsumerOptions{T}.ReportDisconnects"/>, each lost connection is also reported immediately.
     /// </summary>
     Disconnected = 3,
 

@@ -16,9 +16,8 @@ public enum LagPolicy
     Skip = 1,
 
     /// <summary>
-    /// The producer waits for the slowest consumer (backpressure), so every connected consumer receives every message.
-    /// A consumer that makes no progress for the stall timeout is disconnected, so that a crashed process does not
-    /// block the others.
+    /// The producer waits for the slowest consumer (backpressure), so every connected consumer receives every message. A consumer is removed
+    /// only if its node stops answering, or after a <see cref="ProducerOptions{T}.StallTimeout"/> that you have set. This is the default.
     /// </summary>
     SlowProducer = 2,
 }

@@ -110,6 +110,8 @@ public sealed partial class NetworkStreams
         options ??= new ProducerOptions<T>();
         options.Validate();
         var id = ResolveId<T>(options.StreamId);
+        if (options.ChosenLagging is null && options.Lagging != _context.DefaultLagPolicy)
+            options = options with { Lagging = _context.DefaultLagPolicy };
 
         // The format can change the stream id, so that only nodes with the same format connect.
         if (options.Codec is null && StreamFormat<T>.Resolve(id, options.Format, _context.DefaultFormat) is { Codec: not null } format)
@@ -233,12 +235,15 @@ public sealed partial class NetworkStreams
     /// exceptions as <see cref="Consume{T}(ConsumerOptions{T})"/>.
     /// </returns>
     /// <exception cref="ChannelClosedException">The node has failed.</exception>
-    public async IAsyncEnumerable<T> ReadAllAsync<T>(
-        ConsumerOptions<T>? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    public IAsyncEnumerable<T> ReadAllAsync<T>(ConsumerOptions<T>? options = null, CancellationToken cancellationToken = default) =>
+        ReadingScope.Enumerate(scope => SubscribeAndReadAsync(scope, options, cancellationToken));
+
+    private async IAsyncEnumerable<T> SubscribeAndReadAsync<T>(
+        ReadingScope scope, ConsumerOptions<T>? options, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var consumer = Consume(options);
         await using var closing = ((IAsyncDisposable)consumer).ConfigureAwait(false);
-        await foreach (var message in consumer.WithCancellation(cancellationToken).ConfigureAwait(false))
+        await foreach (var message in consumer.ReadInScopeAsync(scope, cancellationToken).ConfigureAwait(false))
             yield return message;
     }
 

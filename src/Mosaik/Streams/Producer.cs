@@ -11,10 +11,9 @@ namespace Mosaik.Streams;
 /// <remarks>
 /// <para>Delivery is at most once and in order for each consumer, starting when it subscribes. Messages are not
 /// replayed. A write completes when the message is queued, not when it is delivered. Writes wait while the producer is
-/// offline (by default, while no consumer is subscribed) and while even the fastest consumer lags by the buffer
+/// offline (by default, while no consumer is subscribed) and while a consumer lags by the buffer
 /// size.</para> <para>This class is a thread-safe handle, and any number of handles can share one stream. Disposing the
-/// last handle waits up to <see cref="ProducerOptions{T}.DrainTimeout"/> for queued messages to be sent, and then
-/// closes the stream.</para>
+/// last handle waits for the queued messages while their receivers make progress, and then closes the stream.</para>
 /// </remarks>
 /// <typeparam name="T">The message type.</typeparam>
 public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposable
@@ -75,6 +74,7 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
     /// <exception cref="ChannelClosedException">The handle, the stream or the network was closed.</exception>
     /// <exception cref="DatumEncodingException">The message could not be serialized.</exception>
     /// <exception cref="DatumTooLargeException">The serialized message exceeds the stream's size limit.</exception>
+    /// <exception cref="StreamCycleException">The write would wait for the handler or reading loop that makes it, and the reserve is used up.</exception>
     public override ValueTask WriteAsync(T item, CancellationToken cancellationToken = default) =>
         Tracing.IsEnabled ? SendTracedAsync(item, recipients: null, cancellationToken) : _driver.SendAsync(item, _handle, cancellationToken);
 

@@ -21,33 +21,37 @@ public sealed record ProducerOptions<T>
     public StreamId? StreamId { get; init; }
 
     /// <summary>
-    /// The number of messages by which the fastest consumer can lag before writes wait (backpressure). The default is
-    /// 1024.
+    /// The number of messages by which a consumer can lag before writes wait (backpressure). The default is 1024.
     /// </summary>
     public int BufferSize { get; init; } = 1024;
 
     /// <summary>
-    /// The number of bytes by which the fastest consumer can lag before writes wait. A single larger message is
+    /// The number of bytes by which a consumer can lag before writes wait. A single larger message is
     /// accepted, and fills the buffer. The default is 64 MiB.
     /// </summary>
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// How the producer handles a consumer that cannot keep up. The default is <see cref="LagPolicy.Disconnect"/>. Writes wait for a slow
-    /// member of a shared subscription, unless the policy is <see cref="LagPolicy.Skip"/>.
+    /// How the producer handles a consumer that cannot keep up. The default is <see cref="LagPolicy.SlowProducer"/>, or
+    /// <see cref="LagPolicy.Disconnect"/> with <see cref="NetworkOptions.RustCompatible"/>. Writes wait for a slow member of a shared
+    /// subscription, unless the policy is <see cref="LagPolicy.Skip"/>.
     /// </summary>
-    public LagPolicy Lagging { get; init; }
+    public LagPolicy Lagging { get => ChosenLagging ?? LagPolicy.SlowProducer; init => ChosenLagging = value; }
 
     /// <summary>
     /// How long a consumer can block writes without making any progress before it is treated as lagging. The default is
-    /// 5 seconds. <see cref="Timeout.InfiniteTimeSpan"/> disables the timeout.
+    /// <see cref="Timeout.InfiniteTimeSpan"/> with <see cref="LagPolicy.SlowProducer"/>, and 5 seconds with the other policies.
     /// </summary>
-    public TimeSpan StallTimeout { get; init; } = TimeSpan.FromSeconds(5);
+    public TimeSpan StallTimeout
+    {
+        get => ChosenStallTimeout ?? (Lagging == LagPolicy.SlowProducer ? Timeout.InfiniteTimeSpan : TimeSpan.FromSeconds(5));
+        init => ChosenStallTimeout = value;
+    }
 
     /// <summary>
-    /// How long disposing the last handle waits for consumers to receive the queued messages. Messages that remain are
-    /// lost, and are logged and counted. During node shutdown, <see cref="NetworkOptions.ShutdownTimeout"/> also limits
-    /// the wait. Null (the default) uses <see cref="StreamsOptions.DrainTimeout"/>.
+    /// The longest time for which disposing the last handle waits until its receivers have the queued messages. Messages that remain are lost,
+    /// and are logged and counted. Null (the default) uses <see cref="StreamsOptions.DrainTimeout"/> if that is set, and otherwise waits until a
+    /// receiver has made no progress for 30 seconds. A stopping node also limits the wait by its shutdown time.
     /// </summary>
     public TimeSpan? DrainTimeout { get; init; }
 
@@ -103,6 +107,12 @@ public sealed record ProducerOptions<T>
     /// </summary>
     public DatumFormat? Format { get; init; }
 
+    /// <summary>The policy that the application has set, if any.</summary>
+    internal LagPolicy? ChosenLagging { get; init; }
+
+    /// <summary>The timeout that the application has set, if any.</summary>
+    internal TimeSpan? ChosenStallTimeout { get; init; }
+
     /// <summary>Per-connection send hooks, which only broadcasts set.</summary>
     internal IConnectionFraming? Framing { get; init; }
 
@@ -144,7 +154,8 @@ public sealed record ProducerOptions<T>
         (string Name, Func<ProducerOptions<T>, object?> GetValue)[] settings =
         [
             (nameof(BufferSize), static o => o.BufferSize), (nameof(MaxBufferedBytes), static o => o.MaxBufferedBytes),
-            (nameof(Lagging), static o => o.Lagging), (nameof(StallTimeout), static o => o.StallTimeout),
+            (nameof(Lagging), o => ReferenceEquals(o, existing) ? o.Lagging : o.ChosenLagging),
+            (nameof(StallTimeout), o => ReferenceEquals(o, existing) ? o.StallTimeout : o.ChosenStallTimeout),
             (nameof(DrainTimeout), static o => o.DrainTimeout), (nameof(MaxConsumers), static o => o.MaxConsumers),
             (nameof(MaxDatumBytes), static o => o.MaxDatumBytes), (nameof(UndeliveredSink), static o => o.UndeliveredSink),
             (nameof(AcceptIf), static o => o.AcceptIf?.Method), (nameof(OnlineWhen), static o => o.OnlineWhen?.Method),

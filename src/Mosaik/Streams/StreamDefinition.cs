@@ -12,6 +12,8 @@ namespace Mosaik.Streams;
 /// <typeparam name="T">The message type.</typeparam>
 public sealed record StreamDefinition<T>
 {
+    private readonly LagPolicy? _lagging;
+
     /// <summary>Defines a stream.</summary>
     /// <param name="streamId">
     /// The stream's id or name, or null to derive the id from the wire name of <typeparamref name="T"/>.
@@ -52,7 +54,7 @@ public sealed record StreamDefinition<T>
     public int BufferSize { get; init; } = 1024;
 
     /// <inheritdoc cref="ProducerOptions{T}.Lagging"/>
-    public LagPolicy Lagging { get; init; }
+    public LagPolicy Lagging { get => _lagging ?? LagPolicy.SlowProducer; init => _lagging = value; }
 
     /// <inheritdoc cref="ConsumerOptions{T}.Criteria"/>
     public Criteria Criteria { get; init; } = Criteria.Default;
@@ -119,7 +121,7 @@ public sealed record StreamDefinition<T>
         OnlineWhen = ProducerOnlineWhen,
         MaxConsumers = MaxConsumers,
         BufferSize = BufferSize,
-        Lagging = Lagging,
+        ChosenLagging = _lagging,
         Codec = Codec,
         Format = Format,
     };

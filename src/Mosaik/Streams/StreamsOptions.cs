@@ -31,10 +31,11 @@ public sealed record StreamsOptions
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// How long a closing producer waits for its consumers to acknowledge the sent messages. A producer can override
-    /// it. The default is 500 ms.
+    /// The longest time for which a closing producer waits until its receivers have the sent messages. A producer can override it. Unless you set
+    /// it, producers wait while their receivers make progress, and its value of 500 ms applies only to broadcasts and to a consumer that waits
+    /// for the close of a withdrawn producer.
     /// </summary>
-    public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromMilliseconds(500);
+    public TimeSpan DrainTimeout { get => ChosenDrainTimeout ?? TimeSpan.FromMilliseconds(500); init => ChosenDrainTimeout = value; }
 
     /// <summary>
     /// A function that creates the reconnection backoff for each subscription. Null (the default) uses
@@ -42,6 +43,9 @@ public sealed record StreamsOptions
     /// for an unreachable producer, and reconnects as soon as the producer is back.
     /// </summary>
     public Func<IBackoff>? Backoff { get; init; }
+
+    /// <summary>The timeout that the application has set, if any.</summary>
+    internal TimeSpan? ChosenDrainTimeout { get; init; }
 
     /// <summary>For simulations: emulates Rust nodes, which support no handshake extensions, such as filters and backpressure.</summary>
     internal bool EmulatesRust { get; init; }

@@ -87,8 +87,9 @@ public sealed class StreamCriteriaTests : IDisposable
         var later = await StartAsync([.. "crit"u8, 9, 1, 2, 3]);
         await _world.WithinAsync(producer.When.Subscribed().AtLeast(3).WaitAsync());
         var layout = StreamLayout.Encode(new PostcardDatumCodec<Price>().Layout)!;
-        Assert.Equal([.. new StreamHandshake(_world.Id, Stream).Encode(), .. "crit\x01keep\x01took\x01"u8, .. layout], wanted.Answer);
-        Assert.Equal([.. new StreamHandshake(_world.Id, Stream).Encode(), .. "keep\x01took\x01"u8, .. layout], unknownMember.Answer);
+        var position = new StreamPosition(StreamPosition.Find(wanted.Answer)!.Value.Session, Count: 0).Encode();
+        Assert.Equal([.. new StreamHandshake(_world.Id, Stream).Encode(), .. "crit\x01keep\x01took\x01"u8, .. layout, .. position], wanted.Answer);
+        Assert.Equal([.. new StreamHandshake(_world.Id, Stream).Encode(), .. "keep\x01took\x01"u8, .. layout, .. position], unknownMember.Answer);
         Assert.Equal(unknownMember.Answer, later.Answer);
         await producer.WriteAsync(new Price("BTC", 1));
         await producer.WriteAsync(new Price("ETH", 2));

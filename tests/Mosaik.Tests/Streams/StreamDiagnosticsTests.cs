@@ -124,7 +124,7 @@ public sealed class StreamDiagnosticsTests : IDisposable
         _world.Transports.StreamWindow = 1000;
         var losses = new List<DatumLoss>();
         var pair = await _world.PairAsync(
-            new ProducerOptions<byte[]> { BufferSize = 8 }, new ConsumerOptions<byte[]> { QueueSize = 2, OnLoss = losses.Add });
+            new ProducerOptions<byte[]> { BufferSize = 8, Lagging = LagPolicy.Disconnect }, new ConsumerOptions<byte[]> { QueueSize = 2, OnLoss = losses.Add });
         var channel = Assert.Single(pair.Producer.Consumers);
         var accepted = 0;
         while (channel.IsConnected)

@@ -63,7 +63,7 @@ public sealed class StreamHandleTests : IDisposable
     public void A_consumer_that_does_not_read_delays_the_end_by_the_drain_time_only_and_others_get_everything() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(3);
-        var producer = nodes[0].Streams.Produce<byte[]>();
+        var producer = nodes[0].Streams.Produce(new ProducerOptions<byte[]> { DrainTimeout = TimeSpan.FromMilliseconds(500) });
         var stalled = nodes[1].Streams.Consume(new ConsumerOptions<byte[]> { QueueSize = 1 });
         var healthy = nodes[2].Streams.Consume<byte[]>();
         await _world.SyncAsync(nodes);

@@ -204,7 +204,7 @@ public sealed class StreamLagTests : IDisposable
     public void A_consumer_that_never_reads_gets_10413_despite_a_pending_write() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
-        var producer = node.Streams.Produce(new ProducerOptions<byte[]> { BufferSize = 1 });
+        var producer = node.Streams.Produce(new ProducerOptions<byte[]> { BufferSize = 1, Lagging = LagPolicy.Disconnect });
         var raw = new RawStreamPeer(_world);
         await raw.IntroduceAsync(node);
         var (connection, _) = await raw.SubscribeAsync(node, producer.StreamId);
@@ -258,7 +258,7 @@ public sealed class StreamLagTests : IDisposable
         LagPolicy policy, int bufferSize)
     {
         var nodes = new[] { await _world.StartAsync(log: _log), await _world.StartAsync(), await _world.StartAsync() };
-        var producer = nodes[0].Streams.Produce(new ProducerOptions<byte[]> { BufferSize = bufferSize, Lagging = policy });
+        var producer = nodes[0].Streams.Produce(new ProducerOptions<byte[]> { BufferSize = bufferSize, Lagging = policy, StallTimeout = TimeSpan.FromSeconds(5) });
         var stalled = nodes[1].Streams.Consume(new ConsumerOptions<byte[]> { QueueSize = 1 });
         var healthy = nodes[2].Streams.Consume<byte[]>();
         await _world.SyncAsync(nodes);

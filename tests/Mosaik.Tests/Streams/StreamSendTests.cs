@@ -178,7 +178,7 @@ public sealed class StreamSendTests : IDisposable
     [Fact]
     public void A_new_consumer_unblocks_pending_writes_and_is_not_treated_as_stalled() => _world.Run(async () =>
     {
-        var (pair, waiting) = await StalledAsync(stall: TimeSpan.FromSeconds(20));
+        var (pair, waiting) = await StalledAsync(stall: TimeSpan.FromSeconds(20), policy: LagPolicy.Disconnect);
         await _world.DelayAsync(10);
         var third = await _world.StartAsync();
         var healthy = third.Streams.Consume<byte[]>();
@@ -302,11 +302,11 @@ public sealed class StreamSendTests : IDisposable
     });
 
     /// <summary>Creates a pair whose consumer does not read, fills all buffers, and starts <paramref name="count"/> pending writes.</summary>
-    private async Task<(StreamWorld.Pair<byte[]> Pair, Task[] Waiting)> StalledAsync(int count = 1, TimeSpan? stall = null)
+    private async Task<(StreamWorld.Pair<byte[]> Pair, Task[] Waiting)> StalledAsync(int count = 1, TimeSpan? stall = null, LagPolicy policy = LagPolicy.SlowProducer)
     {
         _world.Transports.StreamWindow = 50_000;
         var pair = await _world.PairAsync(
-            new ProducerOptions<byte[]> { BufferSize = 2, StallTimeout = stall ?? Timeout.InfiniteTimeSpan },
+            new ProducerOptions<byte[]> { BufferSize = 2, Lagging = policy, StallTimeout = stall ?? Timeout.InfiniteTimeSpan },
             new ConsumerOptions<byte[]> { QueueSize = 1 });
         for (var quiet = 0; quiet < 10;)
         {

@@ -45,7 +45,7 @@ public sealed class StreamSlowTests : IDisposable
     public void A_consumer_that_stops_reading_is_dropped_after_the_stall_timeout() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync(
-            new ProducerOptions<byte[]> { BufferSize = 16, Lagging = LagPolicy.SlowProducer },
+            new ProducerOptions<byte[]> { BufferSize = 16, Lagging = LagPolicy.SlowProducer, StallTimeout = TimeSpan.FromSeconds(5) },
             new ConsumerOptions<byte[]> { QueueSize = 16 });
         var atProducer = pair.Producer.Consumers[0];
         var writing = WriteAsync(pair.Producer, 2500);

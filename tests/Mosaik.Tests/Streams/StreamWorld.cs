@@ -171,7 +171,8 @@ internal sealed class RawStreamPeer
         var answer = await _world.WithinAsync(new ValueTask<byte[]>(RawPeer.ReadFrameAsync(bytes)));
         byte[] marks = [.. Handshake(_world.Id, stream)[4..], .. "keep\x01took\x01"u8];
         Assert.Equal(marks, answer[..marks.Length]);
-        Assert.True(answer.Length == marks.Length || StreamLayout.Decode(answer.AsSpan(marks.Length)) is not null);
+        Assert.NotNull(StreamPosition.Find(answer));
+        Assert.True(answer.Length == marks.Length + StreamPosition.Size || StreamLayout.Decode(answer.AsSpan(marks.Length)) is not null);
         return (connection, bytes);
     }
 

@@ -80,7 +80,7 @@ internal sealed class LocalEntry
         while (true)
         {
             var state = Volatile.Read(ref _state);
-            var changedEntry = OmitConsumersBesideTickets(change(state.Entry));
+            var changedEntry = change(state.Entry);
             if (ReferenceEquals(changedEntry, state.Entry) || changedEntry.ContentEquals(state.Entry))
                 return false;
             ValidateTicketLimits(changedEntry);
@@ -213,18 +213,11 @@ internal sealed class LocalEntry
     /// </summary>
     private static int GetApplicationDataSize(PeerEntry entry) => entry.Layout.Length - entry.Layout.Tags.CountStart;
 
-    /// <summary>A program that uses tickets may count or parse all tickets of a peer, so the list of consumers must not appear among them.</summary>
-    private static PeerEntry OmitConsumersBesideTickets(PeerEntry entry) =>
-        entry.Layout.TicketCount > 1 && entry.TicketsOf(Descriptions.ConsumersClass).Any()
-        && entry.Tickets.Values.Any(static ticket => !Descriptions.IsExemptFromLimits(ticket.Class))
-            ? entry.RemoveTicketsOf(DateTimeOffset.UnixEpoch, Descriptions.ConsumersClass)
-            : entry;
-
     private static void ValidateTicketLimits(PeerEntry entry)
     {
         if (entry.Layout.TicketCount == 0)
             return;
-        var tickets = entry.Tickets.Values.Where(static t => !Descriptions.IsExemptFromLimits(t.Class)).ToList();
+        var tickets = entry.Tickets.Values.ToList();
         var (count, bytes) = (tickets.Count, tickets.Sum(static t => (long)t.Data.Length));
         if (count > MaxTickets || bytes > MaxTicketBytes)
             throw new TicketLimitException(count, bytes);

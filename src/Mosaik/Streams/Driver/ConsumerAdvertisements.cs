@@ -143,7 +143,7 @@ internal sealed class ConsumerAdvertisements(StreamContext context)
     private UniqueId GetFingerprint(PeerEntry peer, ReadOnlySpan<byte> consumers)
     {
         var local = context.Discovery.Driver.Local.Entry;
-        var tickets = local.Tickets.Where(static ticket => !Descriptions.IsExemptFromLimits(ticket.Value.Class)).Select(static ticket => ticket.Key);
+        var tickets = local.Tickets.Keys;
         return Hash([UniqueId.Hash(BitConverter.GetBytes(peer.Version.Start)), UniqueId.Hash(consumers), HashTags(peer), HashTags(local), Hash(tickets)]);
 
         static UniqueId HashTags(PeerEntry entry) => Hash(entry.Tags.Select(static tag => (UniqueId)tag));

@@ -102,7 +102,8 @@ internal sealed partial class ConsumerDriver<T>
                 if (producerFeed.IsCompleted)
                     break;
                 var wakeAt = TimeMath.Earliest(SelectProducers(rttFeed), TimeMath.Earliest(ReportProgress(), _reevaluations.NextDueAt));
-                wakeAt = TimeMath.Earliest(wakeAt, CompleteWithdrawals(rttFeed));
+                wakeAt = TimeMath.Earliest(wakeAt, TimeMath.Earliest(CompleteWithdrawals(rttFeed), ReportWaits()));
+                UpdateKeyHashing();
                 await _signal.WaitAsync(Context.GetTimeUntil(wakeAt), _stop.Token).ConfigureAwait(false);
             }
         }
@@ -214,9 +215,14 @@ internal sealed partial class ConsumerDriver<T>
         _reevaluations.OnEvaluated(id, Context.Now, watchesRtt, Context.ToMonotonicTime(verdict.Expiration));
 
         if (peer is null || (isWithinRttLimit && verdict.IsAllowed))
+        {
             _rejectedProducers.TryRemove(id, out _);
+        }
         else
+        {
             _rejectedProducers[id] = isWithinRttLimit ? "is not allowed by this consumer's SubscribeIf or Tickets" : "exceeds MaxRtt";
+            ForgetGap(id);
+        }
 
         var subscription = _candidates[id];
         if (UpdateSelection(id, isWithinRttLimit && verdict.IsAllowed ? peer?.Entry : null) && peer is not null)

@@ -7,6 +7,7 @@ using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
+using Mosaik.Streams.Protocol.Sharing;
 using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
@@ -58,6 +59,10 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         _selection = options.MaxProducers is { } count ? new BestProducersCore(count, context.Discovery.Driver.RttProbeInterval) : null;
         _signal = new Signal(context.Scheduler, context.TimeProvider);
         _drained = new Completion(context.Scheduler);
+        _key = options.Member?.Request.Key is { } key ? KeySelector<T>.TryCreate(key) : null;
+
+        // A member's other handlers continue beside a blocked one, so their progress says nothing about it.
+        Reader = options.ReceiveHooks is null ? new WaitingReader(context, _signal, () => options.Member is null ? MessageCount : 0) : null;
         var defaultCondition = new ChannelCondition(Channels);
         _onlineCounter = (options.OnlineWhen?.Invoke(defaultCondition) ?? defaultCondition).CreateCounter();
         OptionCheck.Require(
@@ -218,13 +223,15 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         Context.Metrics.RecordConsumed(Labels, bytes, count);
     }
 
-    public void ReportLoss(PeerId producer, DatumLossCause cause, string message)
+    public void ReportLoss(PeerId producer, DatumLossCause cause, string message) => ReportLoss(new DatumLoss(producer, cause, message));
+
+    private void ReportLoss(DatumLoss loss)
     {
-        if (cause == DatumLossCause.Undecodable)
-            _lastDecodingProblem = message;
+        if (loss.Cause == DatumLossCause.Undecodable)
+            _lastDecodingProblem = loss.Message;
         try
         {
-            Options.OnLoss?.Invoke(new DatumLoss(producer, cause, message));
+            Options.OnLoss?.Invoke(loss);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
@@ -329,6 +336,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     private void Close()
     {
         _isClosed = true;
+        Reader?.EndScopes();
         Context.IgnoredLocalStreams.TryRemove(this, out _);
         if (IsAdvertised && _hasRejectedWithdrawnProducer) // a successor may accept that producer
             Context.Consumers.OnRulesChanged(StreamId);

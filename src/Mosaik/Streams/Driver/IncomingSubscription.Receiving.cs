@@ -12,8 +12,8 @@ namespace Mosaik.Streams.Driver;
 
 /// <content>
 /// Runs an established connection (link) to the producer. One task decodes messages in batches into the queue that the application reads, and
-/// reports lost messages. A second task sends control messages back to the producer. A third task watches for a TooSlow disconnect, with
-/// which a producer drops a lagging consumer. The channel (<see cref="ChannelInfo"/>) holds the state and counters that the application sees.
+/// reports lost messages. A second task sends control messages back to the producer. A third task watches for the close of the link,
+/// which the first one sees only after all messages. The channel (<see cref="ChannelInfo"/>) holds the state and counters that the application sees.
 /// </content>
 internal sealed partial class IncomingSubscription<T>
 {
@@ -36,6 +36,8 @@ internal sealed partial class IncomingSubscription<T>
     private long _undecodableCount;
     private int _waitSequence; // incremented before and after each wait for queue space, so it is odd during a wait
     private int _reportedWaitSequence;
+    private byte[][]? _pendingWaitReport;
+    private volatile Signal? _blockedWriteSignal; // non-null while a consumer that was too slow delays its reconnection
 
     /// <summary>
     /// Notifies the producer that the application is still reading, if received messages had to wait for queue space. Without the report,
@@ -44,9 +46,17 @@ internal sealed partial class IncomingSubscription<T>
     /// </summary>
     public void ReportProgress()
     {
-        if (!_producerAcceptsProgressReports || !HasWaitedForQueueSpace(ref _reportedWaitSequence))
+        if (_producerAcceptsProgressReports && HasWaitedForQueueSpace(ref _reportedWaitSequence))
+            SendProgressReport();
+    }
+
+    /// <summary>Tells the producer which readers a blocked write of the application waits for. A newer report replaces an unsent one.</summary>
+    public void ReportWaits(byte[][] frames)
+    {
+        _blockedWriteSignal?.Set();
+        if (_link is null || _start is null)
             return;
-        Volatile.Write(ref _isProgressReportPending, 1);
+        Volatile.Write(ref _pendingWaitReport, frames);
         _sendSignal.Set();
     }
 
@@ -63,6 +73,12 @@ internal sealed partial class IncomingSubscription<T>
         return true;
     }
 
+    private void SendProgressReport()
+    {
+        Volatile.Write(ref _isProgressReportPending, 1);
+        _sendSignal.Set();
+    }
+
     /// <summary>Whether delivery is waiting for queue space, or has waited since the previous call with the same variable.</summary>
     private bool HasWaitedForQueueSpace(ref int lastWaitSequence)
     {
@@ -76,16 +92,19 @@ internal sealed partial class IncomingSubscription<T>
     private async ValueTask ReceiveAsync(Link link, ChannelInfo channel)
     {
         using var receiveCancellation = new CancellationTokenSource();
+        using var backpressure = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
 
         // ReceiveHooks is set only if this consumer is part of a Broadcast, which sends its own messages back to the producer.
         var memberLink = _consumer.Options.Member?.Open(link, _sendSignal);
         var backChannel = memberLink ?? _consumer.Options.ReceiveHooks?.OnConnected(link, _sendSignal);
         var controlTask = _context.Scheduler.Start(() => SendControlAsync(link, backChannel, receiveCancellation.Token));
-        var tooSlowWatcher = WatchForTooSlowAsync(link, channel, receiveCancellation.Token);
+        var closeWatcher = WatchForCloseAsync(link, channel, backpressure, receiveCancellation.Token);
         _producerWatch = _context.Peers.Watch(link.Connection);
         try
         {
-            await (memberLink is null ? DeliverMessagesAsync(link.Receiver, channel) : DeliverToMemberAsync(link.Receiver, channel, memberLink)).ConfigureAwait(false);
+            await (memberLink is null
+                ? DeliverMessagesAsync(link.Receiver, channel, backpressure.Token)
+                : DeliverToMemberAsync(link.Receiver, channel, memberLink)).ConfigureAwait(false);
         }
         finally
         {
@@ -93,22 +112,31 @@ internal sealed partial class IncomingSubscription<T>
             backChannel?.OnClosed();
             receiveCancellation.Cancel();
             await controlTask.ConfigureAwait(false);
-            await tooSlowWatcher.ConfigureAwait(false);
+            await closeWatcher.ConfigureAwait(false);
         }
     }
 
     /// <summary>
-    /// Reports a TooSlow disconnect immediately. Otherwise, the application would learn of it only after reading all buffered messages.
+    /// Reports a TooSlow disconnect immediately, and ends the backpressure of a closed link. Its remaining messages then enter the queue, so that
+    /// the consumer can reconnect, even if the application reads on only after a write that needs the new connection.
     /// </summary>
-    private async Task WatchForTooSlowAsync(Link link, ChannelInfo channel, CancellationToken receiveCancellation)
+    private async Task WatchForCloseAsync(Link link, ChannelInfo channel, CancellationTokenSource backpressure, CancellationToken receiveCancellation)
     {
         try
         {
-            if ((await link.Connection.WaitClosedAsync(receiveCancellation).ConfigureAwait(false)).RemoteCode != CloseCode.TooSlow)
-                return;
-            _hasReportedTooSlow = true;
-            _consumer.SetChannelState(channel, ChannelState.Connecting);
-            ReportTooSlow();
+            if ((await link.Connection.WaitClosedAsync(receiveCancellation).ConfigureAwait(false)).RemoteCode == CloseCode.TooSlow)
+            {
+                _hasReportedTooSlow = true;
+                _consumer.SetChannelState(channel, ChannelState.Connecting);
+                ReportTooSlow();
+
+                // A consumer that does not read would only stall its producer again.
+                var signal = _blockedWriteSignal = new Signal(_context.Scheduler);
+                await signal.WaitAsync(receiveCancellation).ConfigureAwait(false);
+            }
+
+            if (_consumer.Reader is not null)
+                backpressure.Cancel();
         }
         catch (OperationCanceledException)
         {
@@ -125,6 +153,8 @@ internal sealed partial class IncomingSubscription<T>
             {
                 while (backChannel?.TakeMessage() is { } message)
                     await link.SendRawAsync(message, receiveCancellation).ConfigureAwait(false);
+                foreach (var frame in Interlocked.Exchange(ref _pendingWaitReport, null) ?? [])
+                    await link.SendRawAsync(frame, receiveCancellation).ConfigureAwait(false);
                 isCheckingLiveness = Interlocked.Exchange(ref _isLivenessCheckPending, 0) != 0;
                 var isReportingProgress = Interlocked.Exchange(ref _isProgressReportPending, 0) != 0;
                 if (!isReportingProgress && !isCheckingLiveness)
@@ -147,12 +177,19 @@ internal sealed partial class IncomingSubscription<T>
         }
     }
 
-    /// <summary>Decodes and delivers messages until the link closes. A full queue pauses reading.</summary>
-    private async ValueTask DeliverMessagesAsync(LinkReceiver receiver, ChannelInfo channel)
+    /// <summary>Decodes and delivers messages until the link closes. A full queue pauses reading, until the token is canceled.</summary>
+    private async ValueTask DeliverMessagesAsync(LinkReceiver receiver, ChannelInfo channel, CancellationToken backpressure)
     {
         receiver.MaxPayload = _consumer.MaxMessageBytes;
         if (_consumer.Options.SkipUndecodable)
-            receiver.OversizedMessageSkipped = OnTooLarge;
+        {
+            receiver.OversizedMessageSkipped = size =>
+            {
+                _receivedCount++;
+                OnTooLarge(size);
+            };
+        }
+
         while (true)
         {
             var payload = await receiver.ReceiveAsync(_stop.Token).ConfigureAwait(false);
@@ -168,8 +205,17 @@ internal sealed partial class IncomingSubscription<T>
                         continue;
                     receiver.ReleasePayload(); // the wait for the application may be long
                     Volatile.Write(ref _waitSequence, _waitSequence + 1);
-                    if (!await _consumer.DeliverAsync(_batch[i], _stop.Token).ConfigureAwait(false))
-                        return;
+                    try
+                    {
+                        if (!await _consumer.DeliverAsync(_batch[i], _readsAhead ? _stop.Token : backpressure).ConfigureAwait(false))
+                            return;
+                    }
+                    catch (OperationCanceledException) when (!_stop.IsCancellationRequested)
+                    {
+                        _readsAhead = true;
+                        i--; // deliver this message again
+                    }
+
                     Volatile.Write(ref _waitSequence, _waitSequence + 1);
                     _consumer.OnQueueSpaceFreed();
                 }
@@ -291,8 +337,10 @@ internal sealed partial class IncomingSubscription<T>
     }
 
     /// <summary>Called when an established connection has closed and all messages received on it are queued.</summary>
-    private void OnDisconnected(CloseCode? code)
+    private void OnDisconnected(CloseCode? code, long receivedCount)
     {
+        if (_start is { } start && code != CloseCode.GracefulShutdown && code != CloseCode.TooSlow && code != CloseCode.NotAllowed)
+            _consumer.OnInterrupted(ProducerId, start with { Count = start.Count + receivedCount });
         if (_consumer.Options.ReceiveHooks is { } hooks)
             EnqueueMarker(hooks.CreateDisconnectMarker(ProducerId));
 

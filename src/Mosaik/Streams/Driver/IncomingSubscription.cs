@@ -39,6 +39,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private string? _layoutConflict; // why the producer's type was incompatible in the latest handshake
     private string? _reachedLimit; // the limit on subscriptions that has refused the latest attempt
     private long _receivedCount;
+    private StreamPosition? _start; // where the current connection starts, if its producer says so
+    private ConsumerHints _sentHints;
+    private volatile Link? _link; // non-null while connected
+    private volatile bool _hasRawKeysOnly;
     private PeerEntry? _outdatedEntry; // an entry that listed the stream although the latest attempt did not find it
     private bool _isRepeatedFailure;
     private bool _needsRttCheck;
@@ -107,6 +111,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         {
             if (_disconnectSignal is { } disconnectSignal && gracePeriod > TimeSpan.Zero)
                 await disconnectSignal.WaitAsync(gracePeriod, consumerStopToken).ConfigureAwait(false);
+
+            // The producer counts the messages that this node has acknowledged as delivered, however long the application needs for them.
+            if (_consumer.Options.ReceiveHooks is null && _link?.Connection.CloseInfo?.RemoteCode == CloseCode.GracefulShutdown && _disconnectSignal is { } delivery)
+                await delivery.WaitAsync(consumerStopToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -133,6 +141,16 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     /// <summary>Whether the current attempt has opened its link, so that the producer may be sending messages to it.</summary>
     public bool HasLink => _hasLink;
 
+    /// <summary>Whether the producer's latest handshake has shown that it cannot normalize keys.</summary>
+    public bool HasRawKeysOnly => _hasRawKeysOnly;
+
+    /// <summary>Replaces a connection whose producer hashes keys in the other way.</summary>
+    public void ReconnectUnless(bool normalizesKeys)
+    {
+        if (_link is { } link && !_hasRawKeysOnly && _sentHints.NormalizesKeys != normalizesKeys)
+            link.Abort(CloseCode.Cancelled);
+    }
+
     public SubscriptionStatus Status
     {
         get => _status;
@@ -157,6 +175,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             Volatile.Write(ref _outdatedEntry, null);
             await _retrySignal.WaitAsync(TimeSpan.Zero).ConfigureAwait(false); // clear earlier triggers, which this attempt covers
             var entry = Volatile.Read(ref _producerEntry);
+            var initialReceivedCount = _receivedCount;
             var (outcome, code, wasHealthy) = await AttemptAsync().ConfigureAwait(false);
             if (outcome == SubscriptionEndReason.ClosedByPeer && code == CloseCode.StreamNotFound)
                 Interlocked.Exchange(ref _outdatedEntry, entry);
@@ -164,9 +183,9 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
                 TriggerRetry();
             if (_disconnectSignal is { } disconnectSignal) // the attempt had connected
             {
-                _disconnectSignal = null;
+                (_disconnectSignal, _link) = (null, null);
                 disconnectSignal.Set();
-                OnDisconnected(code);
+                OnDisconnected(code, _receivedCount - initialReceivedCount);
             }
 
             if (_isStopping)
@@ -212,7 +231,9 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         var logLevel = _isRepeatedFailure ? LogLevel.Debug : LogLevel.Information;
         StreamsLog.ProducerLost(_context.Logger, logLevel, _consumer.Name, ProducerId, outcome, code, nextAttempt.Delay);
         _isRepeatedFailure = true;
-        var refusal = outcome == SubscriptionEndReason.ClosedByPeer && _consumer.Options.Member is not null ? DescribeRefusal(code) : null;
+        var refusal = outcome == SubscriptionEndReason.ClosedByPeer && _consumer.Options.Member is not null
+            ? code == KeyLayouts.Conflict ? KeyLayouts.ConflictText : DescribeRefusal(code)
+            : null;
         _consumer.Options.Member?.SetRefusal(ProducerId, refusal);
         _consumer.SetFailure(ProducerId, outcome switch
         {
@@ -295,6 +316,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             var channel = GetOrAddChannel();
             _isRepeatedFailure = false;
             _disconnectSignal = new Signal(_context.Scheduler, _context.TimeProvider);
+            _link = link;
+            _consumer.OnHandshakeRead();
+            if (_start is { } start)
+                _consumer.ReportGap(ProducerId, start);
             _consumer.SetFailure(ProducerId, problem: null);
             _consumer.SetChannelState(channel, ChannelState.Connected);
             Status = SubscriptionStatus.Connected;
@@ -347,13 +372,19 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     {
         _requestedStreamId = _consumer.GetRequestedStreamId(Volatile.Read(ref _producerEntry));
         if (_consumer.Options.Member is { } member)
-            return new StreamHandshake(SharingRequest.GetHandshakeId(_context.NetworkId), _requestedStreamId).Encode(member.Request.Encode());
+        {
+            _sentHints = _consumer.MemberHints;
+            return new StreamHandshake(SharingRequest.GetHandshakeId(_context.NetworkId), _requestedStreamId).Encode(_sentHints.AppendTo(member.Request.Encode()));
+        }
+
+        var schema = ((_consumer.FindAdoptedCodec(_requestedStreamId) ?? _defaultCodec) as JsonDatumCodec<T>)?.MessageLayout;
+        _sentHints = _context.Options.EmulatesRust ? default : new(_consumer.Options.IsObserver, NormalizesKeys: false, StreamLayout.GetHash(schema), KeyLayout: null);
 
         // A Broadcast sends AddressingMarker instead of a filter, which lets the producer omit messages that are addressed to other nodes.
         // In simulations, EmulatesRust disables such .NET extensions.
         var announcesAddressing = _consumer.Options.ReceiveHooks is not null && !_context.Options.EmulatesRust;
         return new StreamHandshake(_context.NetworkId, _requestedStreamId).Encode(
-            announcesAddressing ? StreamHandshake.AddressingMarker : _consumer.Options.Criteria.Encoded.Span);
+            announcesAddressing ? StreamHandshake.AddressingMarker : _sentHints.AppendTo(_consumer.Options.Criteria.Encoded.Span));
     }
 
     /// <summary>Checks the round-trip time limit and the access rules before the handshake, now that the round-trip time is known.</summary>
@@ -394,6 +425,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _filter = StreamHandshake.TryConsumeMarker(ref extension, CriteriaCodec.BlockPrefix) ? null : _consumer.Matcher;
         _readsAhead = !StreamHandshake.TryConsumeMarker(ref extension, StreamHandshake.BackpressureMarker);
         _producerAcceptsProgressReports = StreamHandshake.TryConsumeMarker(ref extension, StreamHandshake.ProgressReportsMarker);
+        _start = _context.Options.EmulatesRust ? null : StreamPosition.Find(extension);
+        _hasRawKeysOnly = _start is null;
         return CheckLayoutCompatibility(extension) ? null : CloseCode.NotAllowed;
     }
 
@@ -404,8 +437,15 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private bool CheckLayoutCompatibility(ReadOnlySpan<byte> layoutBlock)
     {
         var codec = _codec = _consumer.FindAdoptedCodec(_requestedStreamId) ?? _defaultCodec;
-        if (StreamLayout.Decode(layoutBlock) is not { } producerLayout || MessageLayouts.FindConflict(MessageLayouts.Of(codec), producerLayout) is not { } conflict)
+        if (StreamLayout.Decode(layoutBlock) is not { } producerLayout)
             return true;
+        if (MessageLayouts.FindConflict(MessageLayouts.Of(codec), producerLayout) is not { } conflict)
+        {
+            if (StreamLayout.NeedsConfirmation(_sentHints, producerLayout))
+                SendProgressReport();
+            return true;
+        }
+
         if ((codec as ILayoutFallback<T>)?.GetFallbackCodec(conflict) is { } fallback)
         {
             _codec = fallback;

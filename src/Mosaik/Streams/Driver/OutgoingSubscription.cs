@@ -2,6 +2,7 @@ using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Frames;
+using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
@@ -27,6 +28,8 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private readonly Link _link; // the connection to the consumer
     private readonly StreamId _requestedStreamId; // the stream's id or its alias; the handshake response must repeat it
     private readonly ChannelInfo _channel; // the subscription's state and counters, as the application sees them
+    private readonly ConsumerHints _hints;
+    private readonly long _start; // the number of messages that the producer had accepted before this subscription
     private readonly Signal _wake;
     private readonly Completion _closeCompletion;
 
@@ -37,6 +40,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private IFramedConnection? _protocolHooks; // lets a protocol on top of the stream, such as a broadcast, exchange its own messages
     private int _preambleBytes; // sent before the backlog: the handshake response and the first messages of the protocol hooks
     private int _isClosing;
+    private volatile bool _awaitsConfirmation; // that the consumer can read the producer's type
     private volatile bool _isDraining;
     private volatile bool _isDrainAcknowledged;
 
@@ -45,7 +49,8 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// index of the consumer's filter in the producer's criteria table, or <c>NoFilter</c> if the producer does not filter.
     /// </summary>
     public OutgoingSubscription(
-        ProducerDriver<T> producer, Link link, PeerEntry peer, FanOutCore fanOut, StreamId requestedStreamId, Criteria criteria, int filterIndex)
+        ProducerDriver<T> producer, Link link, PeerEntry peer, FanOutCore fanOut, StreamId requestedStreamId, Criteria criteria, int filterIndex,
+        ConsumerHints hints, long start)
     {
         var context = producer.Context;
         _producer = producer;
@@ -55,10 +60,13 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         _closeCompletion = new Completion(context.Scheduler);
         Flushes = new FlushWaiters(context.Scheduler);
         _channel = context.CreateChannel(producer.StreamId, producer: context.LocalId, consumer: link.RemoteId, peer, criteria);
-        Backlog = fanOut.Add(this, filterIndex);
+        (_hints, _start) = (hints, start);
+        Backlog = fanOut.Add(this, filterIndex, hints.IsObserver);
     }
 
     public PeerId ConsumerId => _channel.ConsumerId;
+
+    public bool IsObserver => _hints.IsObserver;
 
     /// <summary>The messages waiting to be written.</summary>
     public Backlog Backlog { get; }
@@ -102,6 +110,11 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
 
     public void DisconnectLagging() => Close(CloseCode.TooSlow);
 
+    public void DisconnectSilent() => Close(FanOutCore.ConsumerSilent);
+
+    /// <summary>Asks the failure detector, which watches neither this process nor a custom transport.</summary>
+    public PeerState CheckPeer() => _producer.Context.Peers.Watch(_link.Connection)?.Check() ?? PeerState.Answering;
+
     /// <summary>Closes the subscription because the consumer is no longer authorized.</summary>
     public void Revoke() => Close(CloseCode.NotAllowed);
 
@@ -118,14 +131,14 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     public (long Datums, long Bytes, long Missed) AddToTotals(long messageCount, long bytes, long missedCount) =>
         (messageCount + _channel.Datums, bytes + _channel.Bytes, missedCount + _channel.Dropped);
 
-    /// <summary>Starts a graceful close: writes the backlog within the drain timeout, and then closes with GracefulShutdown.</summary>
+    /// <summary>Starts a graceful close: writes the backlog, and then closes with GracefulShutdown.</summary>
     public void BeginDrain()
     {
         _isDraining = true;
         _wake.Set();
     }
 
-    /// <summary>Closes with GracefulShutdown when the drain timeout expires, discarding the backlog.</summary>
+    /// <summary>Closes with GracefulShutdown when the producer stops waiting, discarding the backlog.</summary>
     public void AbortDrain() => Close(CloseCode.GracefulShutdown);
 
     /// <summary>Waits until everything written so far is acknowledged, or the subscription has ended.</summary>
@@ -177,7 +190,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
                     await _link.SendRawAsync(finalMessage, CancellationToken.None).ConfigureAwait(false);
                 }
 
-                // Wait until the consumer has acknowledged everything. The drain timeout interrupts this wait.
+                // Wait until the consumer has acknowledged everything. AbortDrain interrupts this wait.
                 await _link.WaitAllAcknowledgedAsync().ConfigureAwait(false);
                 _isDrainAcknowledged = true;
                 await _link.CloseAsync(CloseCode.GracefulShutdown).ConfigureAwait(false);
@@ -200,7 +213,8 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private async Task RunWriteLoopAsync(Queue<byte[]> preamble)
     {
         await _producer.WaitForOtherConsumersAsync(ConsumerId).ConfigureAwait(false);
-        var handshakeResponse = _producer.EncodeHandshakeResponse(_requestedStreamId, isFiltered: Backlog.FilterIndex != Backlog.NoFilter);
+        var handshakeResponse = _producer.EncodeHandshakeResponse(_requestedStreamId, isFiltered: Backlog.FilterIndex != Backlog.NoFilter, _start);
+        var needsConfirmation = _awaitsConfirmation = _producer.NeedsConfirmation(_hints);
         _preambleBytes = SharedFrame.HeaderLength + handshakeResponse.Length;
         await _link.SendRawAsync(handshakeResponse, CancellationToken.None).ConfigureAwait(false);
         while (preamble.TryDequeue(out var message))
@@ -209,7 +223,8 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             await _link.SendRawAsync(message, CancellationToken.None).ConfigureAwait(false);
         }
 
-        _producer.OnSubscriptionConnected(_channel);
+        if (!needsConfirmation)
+            _producer.OnSubscriptionConnected(_channel);
         _protocolHooks?.OnConnected();
         StreamsLog.ConsumerConnected(_producer.Context.Logger, _producer.Name, _link.RemoteId);
         while (true)
@@ -287,10 +302,18 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             {
                 // An empty message reports that the consuming application is still reading.
                 var message = await _link.ReceiveAsync().ConfigureAwait(false);
+                if (_awaitsConfirmation)
+                {
+                    _awaitsConfirmation = false;
+                    _producer.OnSubscriptionConnected(_channel);
+                }
+
                 if (message.IsEmpty)
                     _producer.OnConsumerProgress(this);
-                else
+                else if (_producer.Options.Framing is not null)
                     _protocolHooks?.OnMessage(message.Span);
+                else if (message.Span[0] == WaitReport.Kind)
+                    _producer.OnWaitReport(Backlog, message.Span);
             }
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)

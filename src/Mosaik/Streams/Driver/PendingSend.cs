@@ -19,6 +19,9 @@ internal sealed class PendingSend<T>(T? message, SharedFrame? frame, ProducerHan
     /// <summary>The target subscriptions, or null for all.</summary>
     public List<Backlog>? Recipients { get; init; }
 
+    /// <summary>The readers whose handler or loop has made the write.</summary>
+    public WaitingReader[] Readers { get; init; } = [];
+
     /// <summary>The producer handle that started the send.</summary>
     public ProducerHandle Handle { get; } = handle;
 

@@ -46,6 +46,8 @@ internal sealed partial class ProducerDriver<T>
         {
             if (_isOnline)
             {
+                if (_context.Now - _core.BlockedSince >= FanOutCore.BlockedReportDelay)
+                    return StreamHealth.CreateStalled(StreamId, DescribeThrottling(DescribeBlockingConsumers()));
                 return _lastThrottling is var (at, consumers) && _context.Now - at < ThrottlingNoticeTime
                     ? StreamHealth.CreateThrottled(StreamId, DescribeThrottling(consumers))
                     : null;

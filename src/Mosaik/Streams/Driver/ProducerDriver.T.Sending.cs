@@ -32,9 +32,11 @@ internal sealed partial class ProducerDriver<T>
                 result = CheckAdmission(handle);
                 if (result == SendResult.Full && _sendQueue.Count == 0 && HasSharedCapacity && _core.IsWantedByFreeSubscription(_filters.Evaluate(message)))
                     result = SendResult.Accepted;
+                var usesReserve = result == SendResult.Full && MayUseReserve(out _);
                 if (result == SendResult.Full)
                     OnSenderBlocked();
-                if (result != SendResult.Accepted || TryPublish(message, frame, ref effects))
+                result = usesReserve ? SendResult.Accepted : result;
+                if (result != SendResult.Accepted || TryPublish(message, frame, ref effects, usesReserve))
                     break;
             }
 
@@ -64,10 +66,10 @@ internal sealed partial class ProducerDriver<T>
                     break;
                 if (frame is not null)
                 {
-                    // The send queue takes ownership of the frame.
-                    pending = new PendingSend<T>(message, frame, handle, _context.Scheduler);
-                    pending.QueueNode = _sendQueue.AddLast(pending);
-                    OnSenderBlocked();
+                    if (MayUseReserve(out var readers))
+                        Publish(message, frame, ref effects, usesReserve: true);
+                    else // the send queue takes ownership of the frame
+                        pending = Enqueue(new PendingSend<T>(message, frame, handle, _context.Scheduler) { Readers = readers });
                     break;
                 }
             }
@@ -100,11 +102,9 @@ internal sealed partial class ProducerDriver<T>
             var result = CheckAdmission(handle);
             if (result == SendResult.Closed)
                 return ValueTask.FromException(CreateClosedException());
-            if (result == SendResult.Accepted)
+            if (result == SendResult.Accepted || MayUseReserve(out var readers))
                 return ValueTask.CompletedTask;
-            pending = new PendingSend<T>(message: default, frame: null, handle, _context.Scheduler);
-            pending.QueueNode = _sendQueue.AddLast(pending);
-            OnSenderBlocked();
+            pending = Enqueue(new PendingSend<T>(message: default, frame: null, handle, _context.Scheduler) { Readers = readers });
         }
 
         return WaitInQueueAsync(pending, cancellationToken);
@@ -131,11 +131,14 @@ internal sealed partial class ProducerDriver<T>
         while (true)
         {
             PublishEffects effects = default;
-            PendingSend<T> pending;
+            PendingSend<T>? pending;
             SharedFrame? frame;
+            string? cycle = null;
             lock (_lock)
             {
-                if (_sendQueue.First is not { } first || !_isOnline || !HasCapacity)
+                var hasCapacity = _sendQueue.Count > 0 && _isOnline && HasCapacity;
+                pending = hasCapacity ? _sendQueue.First?.Value : FindWriteOnCycle(out cycle);
+                if (pending is null)
                 {
                     // Freeing space may have stopped the timer that detects stalled consumers. Restart it for the remaining senders.
                     if (_sendQueue.Count > 0)
@@ -143,18 +146,21 @@ internal sealed partial class ProducerDriver<T>
                     return;
                 }
 
-                pending = first.Value;
-                frame = pending.Frame;
-                pending.Frame = null; // take ownership, so that Withdraw does not release the frame
+                frame = cycle is null ? pending.Frame : null;
+                if (frame is not null)
+                    pending.Frame = null; // take ownership, so that Withdraw does not release the frame
                 Withdraw(pending);
                 if (frame is not null && pending.Recipients is { } recipients) // a message for selected subscriptions only
                     _core.PublishTo(recipients, frame, ref effects);
                 else if (frame is not null)
-                    Publish(pending.Message!, frame, ref effects); // only WaitForCapacityAsync queues no frame and no message
+                    Publish(pending.Message!, frame, ref effects, usesReserve: !hasCapacity); // only WaitForCapacityAsync queues no frame and no message
             }
 
             // Complete this send first, because the effects may complete later sends.
-            pending.Completion.TrySetResult();
+            if (cycle is null)
+                pending.Completion.TrySetResult();
+            else
+                FailOnCycle(pending, cycle);
             ApplyEffects(ref effects, pending.Message!); // the message is used only if one was published
             frame?.Release();
         }
@@ -174,21 +180,26 @@ internal sealed partial class ProducerDriver<T>
     /// Publishes on the sender's own thread. Returns false if encoding was skipped but a consumer has since subscribed. The caller must
     /// hold the lock.
     /// </summary>
-    private bool TryPublish(T message, SharedFrame? frame, ref PublishEffects effects)
+    private bool TryPublish(T message, SharedFrame? frame, ref PublishEffects effects, bool usesReserve = false)
     {
         // Without a frame, the send succeeds only if there are still no subscribers. The message is then marked as undelivered.
         if (frame is null)
+        {
+            _acceptedCount += HasRecipients ? 0 : 1;
             return effects.IsUndelivered = !HasRecipients;
-        Publish(message, frame, ref effects);
+        }
+
+        Publish(message, frame, ref effects, usesReserve);
         if (effects.HasWritersToWake)
             effects.PreferInlineWrite(_context.Now); // this thread may write to the transport itself, which saves a thread switch
         return true;
     }
 
     /// <summary>Adds a message to the backlog of each subscription whose filter matches. The caller must hold the lock.</summary>
-    private void Publish(T message, SharedFrame frame, ref PublishEffects effects)
+    private void Publish(T message, SharedFrame frame, ref PublishEffects effects, bool usesReserve)
     {
-        effects.IsUndelivered = _core.Publish(frame, _filters.Evaluate(message), ref effects) == 0;
+        _acceptedCount++;
+        effects.IsUndelivered = _core.Publish(frame, _filters.Evaluate(message), ref effects, usesReserve) == 0;
         if (_shared.Length > 0 && PublishShared(message, frame, ref effects))
             effects.IsUndelivered = false;
 
@@ -265,12 +276,22 @@ internal sealed partial class ProducerDriver<T>
         }
     }
 
+    /// <summary>The caller must hold the lock.</summary>
+    private PendingSend<T> Enqueue(PendingSend<T> pending)
+    {
+        pending.QueueNode = _sendQueue.AddLast(pending);
+        CountReaderWrites(pending.Readers, delta: 1);
+        OnSenderBlocked();
+        return pending;
+    }
+
     /// <summary>Removes a send from the queue and releases its frame. The caller must hold the lock.</summary>
     private PendingSend<T> Withdraw(PendingSend<T> pending)
     {
         if (pending.QueueNode is { } node)
         {
             _sendQueue.Remove(node);
+            CountReaderWrites(pending.Readers, delta: -1);
             OnSendQueueChanged(pending.Recipients, delta: -1); // counts only the sends for selected subscriptions
         }
 
@@ -301,15 +322,20 @@ internal sealed partial class ProducerDriver<T>
     /// <summary>The encoded message layout (schema) that is appended to the handshake. Empty if there is none or it is too large.</summary>
     public byte[] LayoutBlock => field ??= EncodeLayout();
 
-    /// <summary>Encodes the handshake response, a fixed marker for each supported protocol extension, and the message schema (layout).</summary>
-    public byte[] EncodeHandshakeResponse(StreamId requestedStreamId, bool isFiltered)
+    /// <summary>Encodes the handshake response, a fixed marker for each supported protocol extension, the message schema (layout) and the position.</summary>
+    public byte[] EncodeHandshakeResponse(StreamId requestedStreamId, bool isFiltered, long acceptedCount = 0)
     {
         var handshake = new StreamHandshake(_context.NetworkId, requestedStreamId);
         if (_context.Options.EmulatesRust)
             return handshake.Encode(); // Rust nodes have no extensions
         var filterMarker = isFiltered ? CriteriaCodec.BlockPrefix : default;
-        return handshake.Encode([.. filterMarker, .. StreamHandshake.BackpressureMarker, .. StreamHandshake.ProgressReportsMarker, .. LayoutBlock]);
+        var position = _options.Framing is null ? new StreamPosition(_session, acceptedCount).Encode() : []; // a broadcast numbers its messages
+        return handshake.Encode([.. filterMarker, .. StreamHandshake.BackpressureMarker, .. StreamHandshake.ProgressReportsMarker, .. LayoutBlock, .. position]);
     }
+
+    /// <summary>Whether a consumer counts as connected only after it has accepted this producer's layout.</summary>
+    public bool NeedsConfirmation(ConsumerHints hints) =>
+        hints.SchemaHash != 0 && LayoutBlock.Length > 0 && MessageLayouts.Of(_codec) is { } layout && StreamLayout.NeedsConfirmation(hints, layout);
 
     private byte[] EncodeLayout()
     {

@@ -26,11 +26,16 @@ namespace Mosaik.Streams.Driver;
 /// </remarks>
 internal sealed partial class ProducerDriver<T> : ProducerDriver
 {
+    /// <summary>The interval at which the failure detector is asked about the consumers, while they block the writes or a drain.</summary>
+    private static readonly TimeSpan PeerCheckInterval = TimeSpan.FromMilliseconds(250);
+
     private readonly Lock _lock = new();
     private readonly StreamContext _context;
     private readonly ProducerOptions<T> _options;
     private readonly IDatumCodec<T> _codec;
     private readonly int _maxMessageBytes;
+    private readonly ulong _session;
+    private readonly bool _isOnlineWithoutConsumers;
     private readonly ChannelCounter _onlineCounter; // counts the channels that match the online condition
     private readonly ConditionSource _onlineSource; // wakes the callers that wait for the producer to go online or offline
     private readonly FanOutCore _core;
@@ -46,6 +51,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private volatile bool _isOnline;
     private volatile bool _isClosed;
     private int _handleCount = 1;
+    private long _acceptedCount;
     private TimeSpan? _nextCheckAt; // when the background loop wakes by itself
     private (long Messages, long Bytes, long Missed) _closedSubscriptionTotals;
 
@@ -67,6 +73,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         _logLimiter = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
         var defaultCondition = new ChannelCondition(Channels);
         _onlineCounter = (options.OnlineWhen?.Invoke(defaultCondition) ?? defaultCondition).CreateCounter();
+        _isOnlineWithoutConsumers = _onlineCounter.IsMet;
+        _session = options.Framing is null ? context.Random.NextUInt64() : 0;
         When = new StreamWhen(Channels, _onlineSource);
         _participants = CreateParticipants();
         _consumersArrived = new Completion(context.Scheduler);
@@ -135,13 +143,13 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     }
 
     // Serves one consumer until its subscription closes, or refuses it.
-    public override async Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria)
+    public override async Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, ConsumerHints hints)
     {
         CriteriaMatcher<T>? matcher = null;
         var refusal = ConsumerCount >= _options.MaxConsumers ? CloseCode.NoCapacity : CompileFilter(criteria, out matcher);
         if (refusal is null && _authorizationGate is not null && !_authorizationGate.TryEnter(peer))
             refusal = CloseCode.NotAllowed;
-        refusal ??= await ServeAuthorizedAsync(link, peer.Entry, requestedStreamId, criteria, matcher).ConfigureAwait(false);
+        refusal ??= await ServeAuthorizedAsync(link, peer.Entry, requestedStreamId, criteria, matcher, hints).ConfigureAwait(false);
         if (refusal is { } code)
             await RefuseAsync(link, code).ConfigureAwait(false);
     }
@@ -305,6 +313,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     internal void OnSubscriptionClosed(OutgoingSubscription<T> subscription, ChannelInfo channel, CloseCode reason)
     {
         var previousState = Channels.SetState(channel, ChannelState.Terminated, reason);
+        var isCutOff = reason == CloseCode.TooSlow || reason == FanOutCore.ConsumerSilent;
         long missedCount;
         lock (_lock)
         {
@@ -315,14 +324,14 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             if (_options.Lagging != LagPolicy.Skip)
                 missedCount += subscription.Backlog.DroppedCount;
 
-            // Third, if it was disconnected as too slow, those sent but not acknowledged.
-            var undelivered = reason == CloseCode.TooSlow ? subscription.Backlog.GetUnacknowledged() : default;
+            // Third, if it was disconnected as too slow or silent, those sent but not acknowledged.
+            var undelivered = isCutOff ? subscription.Backlog.GetUnacknowledged() : default;
             channel.SetUndelivered(undelivered.Count, undelivered.Bytes);
             missedCount += undelivered.Count;
 
             _filters.Remove(subscription.Backlog.FilterIndex);
             _subscriptions.Remove(subscription);
-            channel.SetDropped(reason == CloseCode.TooSlow ? missedCount : subscription.Backlog.DroppedCount);
+            channel.SetDropped(isCutOff ? missedCount : subscription.Backlog.DroppedCount);
 
             // SetUndelivered subtracted these messages from the channel's counters. Add them back, because totals must never decrease.
             var (totalCount, totalBytes, totalMissed) = _closedSubscriptionTotals;
@@ -336,45 +345,21 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         if (previousState == ChannelState.Connected)
             _context.Metrics.AdjustConsumerCount(StreamId, Labels, -1);
         StreamsLog.ConsumerLeft(_context.Logger, Name, channel.ConsumerId, reason);
-        if (reason == CloseCode.TooSlow)
+        if (isCutOff)
         {
             _context.Metrics.RecordDroppedByProducer(Labels, missedCount);
-            StreamsLog.ConsumerLagging(_context.Logger, Name, channel.ConsumerId, missedCount);
+            if (reason == CloseCode.TooSlow)
+                StreamsLog.ConsumerLagging(_context.Logger, Name, channel.ConsumerId, missedCount);
+            else
+                StreamsLog.ConsumerSilent(_context.Logger, Name, channel.ConsumerId, missedCount);
         }
         else if (subscription.IsDrainIncomplete(reason))
         {
             _context.Metrics.RecordUnsentAtClose(Labels, missedCount);
-            StreamsLog.DrainTimedOut(_context.Logger, Name, channel.ConsumerId, missedCount, DrainTimeout);
+            StreamsLog.DrainTimedOut(_context.Logger, Name, channel.ConsumerId, missedCount);
         }
 
         ProcessSendQueue();
-    }
-
-    /// <summary>Waits up to the drain timeout for consumers to receive the accepted messages, and closes all subscriptions.</summary>
-    private async Task DrainAsync()
-    {
-        OutgoingSubscription<T>[] subscriptions;
-        lock (_lock)
-            subscriptions = [.. _subscriptions];
-        using (var deadline = new Deadline(_context.TimeProvider, DrainTimeout, "Draining"))
-        {
-            foreach (var subscription in subscriptions)
-                subscription.BeginDrain();
-            try
-            {
-                foreach (var subscription in subscriptions)
-                    await subscription.WhenClosedAsync(deadline.Token).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException)
-            {
-                // The drain timed out. Close the remaining subscriptions with GracefulShutdown.
-                foreach (var subscription in subscriptions)
-                    subscription.AbortDrain();
-            }
-        }
-
-        foreach (var subscription in subscriptions)
-            await subscription.WhenClosedAsync().ConfigureAwait(false);
     }
 
     /// <summary>Stops the loops and completes all waits, even if draining failed.</summary>
@@ -410,7 +395,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
     /// <summary>Registers an authorized consumer and runs its subscription. Returns a close code if the consumer is refused.</summary>
     private async Task<CloseCode?> ServeAuthorizedAsync(
-        Link link, PeerEntry peer, StreamId requestedStreamId, Criteria criteria, CriteriaMatcher<T>? matcher)
+        Link link, PeerEntry peer, StreamId requestedStreamId, Criteria criteria, CriteriaMatcher<T>? matcher, ConsumerHints hints)
     {
         OutgoingSubscription<T> subscription;
         lock (_lock)
@@ -423,7 +408,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             }
 
             var filterIndex = _filters.Add(matcher);
-            subscription = new OutgoingSubscription<T>(this, link, peer, _core, requestedStreamId, criteria, filterIndex);
+            subscription = new OutgoingSubscription<T>(this, link, peer, _core, requestedStreamId, criteria, filterIndex, hints, _acceptedCount);
             _subscriptions.Add(subscription);
             if (_lastRefusal?.Consumer == link.RemoteId)
                 _lastRefusal = null;
@@ -481,10 +466,31 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _writeWatch ??= _waits.Watch(ReportWaitingWrites);
         }
 
-        if (_core.NextCheckAt is not { } checkAt || checkAt >= _nextCheckAt)
+        if (NextCheckAt is not { } checkAt || checkAt >= _nextCheckAt)
             return;
         _nextCheckAt = checkAt;
         _backgroundLoopSignal.Set();
+    }
+
+    /// <summary>Whether the failure detector must be asked. The other policies end a wait by their stall timeout.</summary>
+    private bool ChecksPeers => _core.BlockedSince is not null && _options.Lagging == LagPolicy.SlowProducer;
+
+    private TimeSpan? NextCheckAt => TimeMath.Earliest(_core.NextCheckAt, ChecksPeers ? _context.Now + PeerCheckInterval : null);
+
+    private void RemoveFailedConsumers()
+    {
+        List<Backlog> failed;
+        lock (_lock)
+        {
+            if (!ChecksPeers)
+                return;
+            failed = _core.FindFailed(_context.Now, static backlog => GetSubscription(backlog).CheckPeer(), _isOnlineWithoutConsumers || _memberLinks.Count > 0);
+        }
+
+        foreach (var backlog in failed)
+            GetSubscription(backlog).DisconnectSilent();
+
+        static OutgoingSubscription<T> GetSubscription(Backlog backlog) => (OutgoingSubscription<T>)backlog.Owner;
     }
 
     /// <summary>Processes the send queue when the producer comes online, handles stalls, and applies peer entry updates.</summary>
@@ -494,13 +500,14 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         {
             EntryTracker.ApplyUpdates();
             ReportThrottling();
+            RemoveFailedConsumers();
             var pollDelay = PollExpectedConsumers();
             PublishEffects effects = default; // work to do after the lock is released, such as disconnecting a stalled consumer
             TimeSpan? delay;
             lock (_lock)
             {
                 _core.OnStallCheck(_context.Now, ref effects);
-                _nextCheckAt = _core.NextCheckAt;
+                _nextCheckAt = NextCheckAt;
                 delay = TimeMath.Earliest(_nextCheckAt - _context.Now, pollDelay);
             }
 

@@ -29,7 +29,7 @@ internal abstract class ProducerDriver(StreamId streamId, StreamId? alias, Type 
 
     public abstract IReadOnlyList<ConsumerLag> Lags { get; }
 
-    /// <summary>Returns a notice if writers have been waiting for long, and otherwise null.</summary>
+    /// <summary>Returns a finding if writers have been waiting for long, and otherwise null.</summary>
     public abstract Finding? Diagnose();
 
     /// <summary>The stream's shared subscriptions, oldest first.</summary>
@@ -40,10 +40,17 @@ internal abstract class ProducerDriver(StreamId streamId, StreamId? alias, Type 
     /// <param name="peer">The consumer's node.</param>
     /// <param name="requestedStreamId">The stream id that the consumer requested, which the response must repeat.</param>
     /// <param name="criteria">The consumer's filter.</param>
-    public abstract Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria);
+    /// <param name="hints">The rest of the consumer's handshake.</param>
+    public abstract Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, ConsumerHints hints);
 
     /// <summary>Like <see cref="ServeAsync"/>, for a member of a shared subscription.</summary>
+    public abstract Task ServeMemberAsync(Link link, PeerInfo peer, StreamId requestedStreamId, SharingRequest request, ConsumerHints hints);
+
+    /// <summary>Serves a member whose key is compatible.</summary>
     public abstract Task ServeMemberAsync(Link link, PeerInfo peer, StreamId requestedStreamId, SharingRequest request);
+
+    /// <summary>Decides again about a reader's waiting writes, and returns the readers that they wait for.</summary>
+    public abstract List<WaitPath> RecheckWaitingWrites(WaitingReader reader);
 
     /// <summary>Rejects further messages and consumers, and fails all waiting sends.</summary>
     public abstract void MarkClosed();

@@ -31,6 +31,12 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>Whether the application has set <see cref="DefaultFormat"/>. Consumers then adopt another format only until they see a producer with their own.</summary>
     public bool IsFormatChosen { get; init; }
 
+    /// <summary>The policy of a producer that has set none.</summary>
+    public LagPolicy DefaultLagPolicy { get; init; } = LagPolicy.SlowProducer;
+
+    /// <summary>Canceled when a stopping node has no more time for closing producers to wait for their receivers.</summary>
+    public CancellationToken DrainToken { get; set; }
+
     /// <summary>Whether an insecurely configured validator of tickets (credentials) causes an exception instead of a warning.</summary>
     public bool RejectsUnsafeTicketValidators { get; init; }
 

@@ -23,6 +23,7 @@ internal sealed class StreamMetrics
     private readonly GuardedCounter _bytesConsumed;
     private readonly GuardedCounter _itemsDroppedByConsumer;
     private readonly GuardedCounter _itemsUndecodable;
+    private readonly GuardedCounter _itemsMissed;
     private readonly GuardedCounter _messagesTotal;
     private readonly GuardedCounter _bytesTotal;
     private readonly GuardedGauge _consumersConnected;
@@ -51,7 +52,7 @@ internal sealed class StreamMetrics
         _itemsSent = meter.CreateCounter<long>("mosaik.streams.producer.items.sent", null, "Messages sent, counted once per consumer.");
         _bytesSent = meter.CreateCounter<long>("mosaik.streams.producer.bytes.sent", "By", "Payload bytes sent.");
         _itemsDroppedByProducer = meter.CreateCounter<long>(
-            "mosaik.streams.producer.items.dropped", null, "Messages that consumers missed because they were lagging.");
+            "mosaik.streams.producer.items.dropped", null, "Messages that consumers missed because they were lagging or silent.");
         _itemsUndelivered = meter.CreateCounter<long>("mosaik.streams.producer.items.undelivered", null,
             "Messages that were not delivered to any consumer.");
         _itemsUnsentAtClose = meter.CreateCounter<long>(
@@ -64,6 +65,8 @@ internal sealed class StreamMetrics
             "mosaik.streams.consumer.items.dropped", null, "Messages dropped because a consumer's queue was full.");
         _itemsUndecodable = meter.CreateCounter<long>(
             "mosaik.streams.consumer.items.undecodable", null, "Messages that could not be deserialized.");
+        _itemsMissed = meter.CreateCounter<long>(
+            "mosaik.streams.consumer.items.missed", null, "Messages that a consumer without criteria missed while it was disconnected from a producer.");
         _messagesTotal = meter.CreateCounter<long>("mosaik.streams.messages.total", null, "Messages sent and received on the wire.");
         _bytesTotal = meter.CreateCounter<long>("mosaik.streams.bytes.total", "By", "Payload bytes sent and received on the wire.");
         _consumersConnected = meter.CreateGauge<long>("mosaik.streams.producer.consumers", null, "Connected consumers.");
@@ -91,7 +94,7 @@ internal sealed class StreamMetrics
     public void OnConsumerOpened(StreamId stream, in TagList labels)
     {
         _consumersActive.Add(1, labels);
-        GuardedCounter.Initialize(labels, _itemsConsumed, _bytesConsumed, _itemsDroppedByConsumer, _itemsUndecodable, _messagesTotal, _bytesTotal);
+        GuardedCounter.Initialize(labels, _itemsConsumed, _bytesConsumed, _itemsDroppedByConsumer, _itemsUndecodable, _itemsMissed, _messagesTotal, _bytesTotal);
         AdjustProducerCount(stream, labels, 0);
     }
 
@@ -130,6 +133,8 @@ internal sealed class StreamMetrics
     public void RecordUndelivered(in TagList labels) => _itemsUndelivered.Add(1, labels);
 
     public void RecordDroppedByConsumer(in TagList labels) => _itemsDroppedByConsumer.Add(1, labels);
+
+    public void RecordMissed(in TagList labels, long items) => _itemsMissed.Add(items, labels);
 
     /// <summary>Counts a batch of received messages.</summary>
     public void RecordArrived(in TagList labels, long items, long bytes) => AddToTotals(labels, items, bytes);

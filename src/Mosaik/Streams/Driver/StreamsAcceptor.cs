@@ -60,7 +60,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
     /// <summary>Validates the handshake, and then runs or refuses the subscription.</summary>
     private async Task DispatchAsync(InboundConnection inbound, Link link, ReadOnlyMemory<byte> payload)
     {
-        var refusal = CheckHandshake(payload, out var producer, out var requestedStreamId, out var criteria, out var sharing);
+        var refusal = CheckHandshake(payload, out var producer, out var requestedStreamId, out var criteria, out var sharing, out var hints);
         if (producer is not null && context.FindPeer(inbound.RemoteId) is { } peer)
         {
             peer = new PeerInfo(peer.Entry, context.Discovery.PreviewSmoothedRtt(peer.Id, inbound.Connection.Rtt));
@@ -77,9 +77,9 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
 
             context.Metrics.OnConnectionAccepted();
             if (sharing is not null)
-                await producer.ServeMemberAsync(link, peer, requestedStreamId, sharing).ConfigureAwait(false);
+                await producer.ServeMemberAsync(link, peer, requestedStreamId, sharing, hints).ConfigureAwait(false);
             else
-                await producer.ServeAsync(link, peer, requestedStreamId, criteria).ConfigureAwait(false);
+                await producer.ServeAsync(link, peer, requestedStreamId, criteria, hints).ConfigureAwait(false);
         }
         else
         {
@@ -145,13 +145,16 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
     }
 
     private CloseCode? CheckHandshake(
-        ReadOnlyMemory<byte> payload, out ProducerDriver? producer, out StreamId requestedStreamId, out Criteria criteria, out SharingRequest? sharing)
+        ReadOnlyMemory<byte> payload, out ProducerDriver? producer, out StreamId requestedStreamId, out Criteria criteria, out SharingRequest? sharing,
+        out ConsumerHints hints)
     {
-        (producer, requestedStreamId, sharing) = (null, default, null);
+        (producer, requestedStreamId, sharing, hints) = (null, default, null, default);
         criteria = Criteria.Default;
         if (!StreamHandshake.TryDecode(payload.Span, out var handshake))
             return CloseCode.ProtocolViolation;
         var extension = payload.Span[StreamHandshake.Size..];
+        if (!context.Options.EmulatesRust)
+            hints = ConsumerHints.TakeFrom(ref extension);
         var isMember = handshake.Network == SharingRequest.GetHandshakeId(context.NetworkId) && !context.Options.EmulatesRust;
         if (isMember ? (sharing = SharingRequest.Decode(extension)) is null : !CriteriaCodec.TryDecode(extension, out criteria))
             return CloseCode.ProtocolViolation;

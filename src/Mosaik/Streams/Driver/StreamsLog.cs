@@ -44,10 +44,10 @@ internal static partial class StreamsLog
 
     [LoggerMessage(3009, LogLevel.Warning,
         "Stream {Stream}: the stream closed before consumer {Peer:N} had received everything. {Datums} messages were "
-        + "not sent, and the last sent messages may be lost. Raise DrainTimeout (currently {DrainTimeout}) to allow "
-        + "more time.", EventName = "DrainCutShort")]
+        + "not sent, and the last sent messages may be lost. The producer waits until the consumer has stalled, DrainTimeout has "
+        + "passed, or the node's shutdown time is over. Call FlushAsync to wait without a limit.", EventName = "DrainCutShort")]
     public static partial void DrainTimedOut(
-        ILogger logger, string stream, PeerId peer, long datums, TimeSpan drainTimeout);
+        ILogger logger, string stream, PeerId peer, long datums);
 
     [LoggerMessage(3011, LogLevel.Information, "Stream {Stream}: subscribed to producer {Peer:N}.")]
     public static partial void ProducerConnected(ILogger logger, string stream, PeerId peer);
@@ -142,6 +142,26 @@ internal static partial class StreamsLog
         "Stream {Stream}: the layout of its type ({Bytes} bytes) does not fit into the handshake, so consumers cannot detect an "
         + "incompatible type. Split the stream, or check the type with LayoutAssert in a test.")]
     public static partial void LayoutTooLarge(ILogger logger, string stream, int bytes);
+
+    [LoggerMessage(3202, LogLevel.Warning,
+        "Stream {Stream}: consumer {Peer:N} was removed, because its node stopped answering while it blocked the writes. It has missed up to "
+        + "{Datums} messages, and misses further ones until it reconnects. Check that node and its network.")]
+    public static partial void ConsumerSilent(ILogger logger, string stream, PeerId peer, long datums);
+
+    [LoggerMessage(3203, LogLevel.Warning,
+        "Stream {Stream}: this consumer has missed {Amount} messages of producer {Peer:N} while it was disconnected. They are not sent again. "
+        + "To receive every message after an outage, use a shared subscription or a work queue.")]
+    public static partial void MessagesMissed(ILogger logger, string stream, string amount, PeerId peer);
+
+    [LoggerMessage(3204, LogLevel.Warning,
+        "Stream {Stream}: member {Peer:N} of the shared subscription {Subscription} gets no messages, because its key is {MemberType}, which is "
+        + "incompatible with this producer's {ProducerType}. Equal keys would go to different members. Keep the key's type, or finish the rollout.")]
+    public static partial void KeyTypeRefused(ILogger logger, string stream, PeerId peer, string subscription, string memberType, string producerType);
+
+    [LoggerMessage(3205, LogLevel.Warning,
+        "Stream {Stream}: a write has failed, because it would wait for itself in the cycle {Cycle}, whose buffer and reserve are full. "
+        + "Write fewer messages for each one that is read, or raise BufferSize and MaxBufferedBytes.")]
+    public static partial void CycleExhausted(ILogger logger, string stream, string cycle);
 
     [LoggerMessage(3900, LogLevel.Warning,
         "Stream {Stream}: the producer has been throttled by {Consumers} for at least {Seconds} s, so writes are delayed and TrySend returns Full. "

@@ -7,7 +7,7 @@ namespace Mosaik.Streams.Protocol;
 /// <summary>
 /// The outgoing queue of one subscription. Each message is one frame (its serialized bytes). A frame first waits in a ring buffer, and then
 /// moves into the batch that is being written. Once the transport has accepted the batch, only the frame's length is kept, until the
-/// consumer acknowledges it. The ring buffer grows up to twice the producer's buffer size.
+/// consumer acknowledges it. The ring buffer grows up to twice the producer's buffer size, or further into the reserve.
 /// </summary>
 /// <remarks>
 /// <para>Only one thread writes at a time. Normally this is the subscription's writer loop (<see cref="TakeBatch"/>). While the writer is
@@ -242,7 +242,7 @@ internal sealed class Backlog
 
     private void Grow()
     {
-        var newRing = new (SharedFrame?, int)[(int)Math.Min((long)_ring.Length * 2, Math.Max(_maxRingCapacity, _ring.Length + 1L))];
+        var newRing = new (SharedFrame?, int)[(int)Math.Min((long)_ring.Length * 2, _ring.Length < _maxRingCapacity ? _maxRingCapacity : Array.MaxLength)];
         for (var i = 0; i < _waitingCount; i++)
             newRing[i] = _ring[(_head + i) % _ring.Length];
         (_ring, _head) = (newRing, 0);

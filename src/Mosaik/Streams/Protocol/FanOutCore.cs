@@ -1,5 +1,7 @@
 using System.Diagnostics;
+using Mosaik.Networking;
 using Mosaik.Networking.Frames;
+using Mosaik.Networking.Protocol;
 using Mosaik.Waiting;
 using static Mosaik.Primitives.TimeMath;
 
@@ -12,6 +14,7 @@ namespace Mosaik.Streams.Protocol;
 /// <i>stalled</i> if it blocks the application's senders for the stall timeout without progress.</para>
 /// <para>With <see cref="LagPolicy.SlowProducer"/>, senders wait while any backlog is full. With Disconnect and Skip, they wait only while all
 /// are full, so slower subscriptions can fall behind. A lagging or stalled subscription is disconnected; with Skip, it misses messages.</para>
+/// <para>Senders never wait for an <i>observer</i>, which is disconnected when it is a whole reserve (<see cref="WriteCycleCore"/>) behind.</para>
 /// <para>A subscription whose filter rarely matches always has free space. If it counted as the fastest, a sender in a tight loop would overrun
 /// consumers that read at full speed. Senders therefore wait for the busier subscriptions, but only within a delay budget. The subscriptions
 /// that exhaust the budget are <i>slow</i>, and do not block the filtered subscriptions until they have caught up.</para>
@@ -23,6 +26,15 @@ internal sealed class FanOutCore
 {
     /// <summary>How long senders must have been waiting before <see cref="TryReportThrottling"/> reports it.</summary>
     public static readonly TimeSpan ThrottlingReportDelay = TimeSpan.FromSeconds(10);
+
+    /// <summary>How long senders must have been blocked without interruption before the status is degraded.</summary>
+    public static readonly TimeSpan BlockedReportDelay = TimeSpan.FromSeconds(30);
+
+    /// <summary>The producer has removed the consumer, because its node did not answer while it blocked the senders.</summary>
+    public static readonly CloseCode ConsumerSilent = new(10408);
+
+    /// <summary>How long a silent consumer may block the senders. A shorter pause of its process or its network loses nothing.</summary>
+    private static readonly TimeSpan SilenceTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>Longer stall timeouts are treated as infinite, so that computing a deadline cannot overflow.</summary>
     private static readonly TimeSpan MaxStallTimeout = TimeSpan.MaxValue / 2;
@@ -38,10 +50,12 @@ internal sealed class FanOutCore
     private readonly LagPolicy _policy;
     private readonly TimeSpan _stallTimeout;
     private readonly List<Backlog> _activeBacklogs = [];
+    private readonly List<Backlog> _observers = [];
     private readonly WaitBudget _delayBudget = new(TimeSpan.FromMilliseconds(500), recoveryRate: 0.1); // waits while a backlog has free space
     private readonly WaitBudget _throttlingBudget = new(ThrottlingReportDelay, recoveryRate: 1); // all waits
 
     private TimeSpan? _blockedSince;
+    private bool _hasUsedReserve;
     private bool _isBackpressureSuspended; // after a stall under the Skip policy, full backlogs miss messages instead of blocking senders
     private List<Backlog>? _nextRecipients; // the recipients of the first queued send; null means all subscriptions
 
@@ -55,7 +69,10 @@ internal sealed class FanOutCore
         _stallTimeout = stallTimeout > MaxStallTimeout ? InfiniteTimeout : stallTimeout;
     }
 
-    public int ActiveCount => _activeBacklogs.Count;
+    public int ActiveCount => _activeBacklogs.Count + _observers.Count;
+
+    /// <summary>Since when senders have been blocked without interruption, or null.</summary>
+    public TimeSpan? BlockedSince => _blockedSince;
 
     /// <summary>Whether the next message may be published now. If not, its sender must wait.</summary>
     public bool HasCapacity
@@ -115,7 +132,24 @@ internal sealed class FanOutCore
     }
 
     /// <summary>Returns whether the senders wait for this subscription while there is no capacity.</summary>
-    public bool BlocksSenders(Backlog backlog) => !HasFreeSpace(backlog) && (_nextRecipients is null || _nextRecipients.Contains(backlog));
+    public bool BlocksSenders(Backlog backlog) =>
+        !HasFreeSpace(backlog) && (_nextRecipients is null || _nextRecipients.Contains(backlog)) && !_observers.Contains(backlog);
+
+    /// <summary>Returns the subscriptions that block the senders although their nodes have failed. The driver polls this method, and closes them.</summary>
+    /// <param name="now">Monotonic time.</param>
+    /// <param name="getState">Asks the failure detector about a subscription.</param>
+    /// <param name="hasOtherRecipients">Whether the producer could continue without any of these subscriptions.</param>
+    public List<Backlog> FindFailed(TimeSpan now, Func<Backlog, PeerState> getState, bool hasOtherRecipients)
+    {
+        if (_blockedSince is not { } blockedSince)
+            return [];
+        var states = _activeBacklogs.ConvertAll(backlog => (Backlog: backlog, State: getState(backlog)));
+
+        // If no consumer answers, a removal would unblock nothing, and this node may be the one that is cut off.
+        var removesSilent = now - blockedSince >= SilenceTimeout && (hasOtherRecipients || states.Exists(static item => item.State == PeerState.Answering));
+        return [.. states.Where(item => BlocksSenders(item.Backlog) && (item.State == PeerState.Exited || (item.State == PeerState.Silent && removesSilent)))
+            .Select(static item => item.Backlog)];
+    }
 
     /// <summary>
     /// Returns whether a message may be published without <see cref="HasCapacity"/>, because a filtered subscription with free space wants it.
@@ -134,12 +168,13 @@ internal sealed class FanOutCore
     /// <summary>Adds a subscription, which receives all later messages.</summary>
     /// <param name="owner">The subscription's writer.</param>
     /// <param name="filterIndex">
-    /// The subscription's index in the match results passed to <see cref="Publish(SharedFrame, ReadOnlySpan{bool}, ref PublishEffects)"/>.
+    /// The subscription's index in the match results passed to <see cref="Publish"/>.
     /// </param>
-    public Backlog Add(IBacklogOwner owner, int filterIndex = Backlog.NoFilter)
+    /// <param name="isObserver">Whether senders must never wait for the subscription.</param>
+    public Backlog Add(IBacklogOwner owner, int filterIndex = Backlog.NoFilter, bool isObserver = false)
     {
         var backlog = new Backlog(_bufferSize, owner, filterIndex);
-        _activeBacklogs.Add(backlog);
+        (isObserver ? _observers : _activeBacklogs).Add(backlog);
         StopStallTimerIfUnblocked();
         CheckInvariants();
         return backlog;
@@ -152,6 +187,7 @@ internal sealed class FanOutCore
     public int Remove(Backlog backlog)
     {
         _activeBacklogs.Remove(backlog);
+        _observers.Remove(backlog);
         StopStallTimerIfUnblocked();
         var waitingCount = backlog.WaitingCount;
         backlog.ReleaseWaiting();
@@ -163,11 +199,13 @@ internal sealed class FanOutCore
     /// <param name="frame">The encoded message.</param>
     /// <param name="matches">Whether each filter matches, at the indexes passed to <see cref="Add"/>.</param>
     /// <param name="effects">Receives the writers to wake or disconnect.</param>
+    /// <param name="usesReserve">Whether <see cref="WriteCycleCore"/> has admitted the message beyond the full backlogs.</param>
     /// <returns>The number of intended recipients. Zero means that the message is undelivered.</returns>
-    public int Publish(SharedFrame frame, ReadOnlySpan<bool> matches, ref PublishEffects effects)
+    public int Publish(SharedFrame frame, ReadOnlySpan<bool> matches, ref PublishEffects effects, bool usesReserve = false)
     {
         _delayBudget.Forgive(TimeSpan.FromTicks(Math.Max(FreeTicksPerMessage, frame.Length))); // one tick per byte is 10 MB per second
-        var matchCount = 0;
+        _hasUsedReserve |= usesReserve;
+        var matchCount = _observers.Count == 0 ? 0 : PublishToObservers(frame, matches, ref effects);
         for (var i = _activeBacklogs.Count - 1; i >= 0; i--)
         {
             var backlog = _activeBacklogs[i];
@@ -176,7 +214,7 @@ internal sealed class FanOutCore
             if (!isMatch)
                 continue;
             matchCount++;
-            if (IsLagging(backlog) || (_isBackpressureSuspended && !HasFreeSpace(backlog)))
+            if ((IsLagging(backlog) && !usesReserve) || (_isBackpressureSuspended && !HasFreeSpace(backlog)))
             {
                 backlog.RecordMissed();
                 if (_policy == LagPolicy.Disconnect)
@@ -312,6 +350,30 @@ internal sealed class FanOutCore
         CheckInvariants();
     }
 
+    private int PublishToObservers(SharedFrame frame, ReadOnlySpan<bool> matches, ref PublishEffects effects)
+    {
+        var matchCount = 0;
+        for (var i = _observers.Count - 1; i >= 0; i--)
+        {
+            var observer = _observers[i];
+            if (observer.FilterIndex != Backlog.NoFilter && !matches[observer.FilterIndex])
+                continue;
+            matchCount++;
+            if (WriteCycleCore.IsExhausted(new(observer, observer.Count, observer.Bytes), _bufferSize, _maxBufferedBytes))
+            {
+                observer.RecordMissed();
+                _observers.RemoveAt(i);
+                effects.AddWriterToDisconnect(observer.Owner);
+            }
+            else if (observer.Push(frame))
+            {
+                effects.AddWriterToWake(observer);
+            }
+        }
+
+        return matchCount;
+    }
+
     private void HandleStall(TimeSpan now, ref PublishEffects effects)
     {
         if (StallDeadline is not { } deadline || now < deadline || _blockedSince is not { } blockedSince)
@@ -394,6 +456,6 @@ internal sealed class FanOutCore
     {
         Invariant.Holds(!_isBackpressureSuspended || _policy == LagPolicy.Skip, "only the Skip policy suspends backpressure on a stall");
         foreach (var backlog in _activeBacklogs)
-            Invariant.Holds(backlog.Count <= 2L * _bufferSize && backlog.MatchRate is >= 0 and <= 1);
+            Invariant.Holds((backlog.Count <= 2L * _bufferSize || _hasUsedReserve) && backlog.MatchRate is >= 0 and <= 1);
     }
 }

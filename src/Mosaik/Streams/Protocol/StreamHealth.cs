@@ -17,6 +17,11 @@ internal static class StreamHealth
         stream, "is throttled by a slow consumer.", reason, "Writes are delayed, and TrySend returns Full.",
         "Speed up the consumer that the cause names, write less, or set QueueFullMode.DropOldest on that consumer.");
 
+    public static Finding CreateStalled(StreamId stream, string reason) => new(
+        "stream-stalled", FindingLevel.Degraded, $"{Describe(stream)} has been blocked by a consumer for more than 30 s.", reason,
+        "Writes wait, TrySend returns Full, and the other consumers receive nothing new. No message is lost.",
+        "Make the consumer that the cause names read again, or dispose it. If it may miss messages, set its QueueFullMode to DropOldest.");
+
     public static Finding CreateRejected(StreamId stream, string reason) => Create(
         stream, "is blocked for a consumer by an access rule.", reason, "The consumer receives no messages.",
         "Compare the nodes' tags and tickets with AcceptIf, SubscribeIf, ProducersMust, ConsumersMust and Tickets.");

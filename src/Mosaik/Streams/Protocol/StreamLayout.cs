@@ -1,4 +1,5 @@
 using System.IO.Compression;
+using System.IO.Hashing;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 
@@ -46,6 +47,12 @@ internal static class StreamLayout
         var decompressed = new byte[LayoutCodec.MaxBytes];
         return BrotliDecoder.TryDecompress(bytes, decompressed, out var length) ? Layout.Decode(decompressed.AsSpan(0, length)) : null;
     }
+
+    /// <summary>Returns the hash with which a consumer announces its JSON schema, or 0 without a schema.</summary>
+    public static ulong GetHash(Layout? layout) => layout is null ? 0 : XxHash64.HashToUInt64(layout.Encoded.Span);
+
+    /// <summary>Whether a consumer may still refuse the producer's layout, so that the producer must not accept writes for it yet.</summary>
+    public static bool NeedsConfirmation(ConsumerHints consumer, Layout producer) => consumer.SchemaHash != 0 && consumer.SchemaHash != GetHash(producer);
 
     private static byte[] CreateBlock(ReadOnlySpan<byte> marker, ReadOnlySpan<byte> bytes) =>
         [.. marker, .. PostcardSerializer.Default.Encode(bytes.ToArray())];

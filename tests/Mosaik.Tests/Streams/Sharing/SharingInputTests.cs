@@ -101,7 +101,11 @@ public sealed class SharingInputTests : IDisposable
     }
 
     [Fact]
-    public void A_null_key_has_a_member_too() => Assert.Equal(0UL, KeySelector<Hidden>.TryCreate("Room")?.GetHash(new Hidden(null)));
+    public void Each_null_key_has_its_own_hash()
+    {
+        var selector = KeySelector<Hidden>.TryCreate("Room")!;
+        Assert.NotEqual(selector.GetHash(new Hidden(null)), selector.GetHash(new Hidden(null)));
+    }
 
     [Theory]
     [InlineData("0009000000"), InlineData("000000000000000000"), InlineData("0109000000"), InlineData("0200000000"), InlineData("000000"), InlineData("oversized")]

@@ -56,7 +56,7 @@ internal sealed class CatalogWakeFilter(GroupsContext context)
         entry.TicketsOf(Descriptions.GroupDefinitionsClass).FirstOrDefault() is { } ticket ? ticket.Data.Span : [];
 
     private static IEnumerable<Ticket> GetOtherTickets(PeerEntry entry) =>
-        entry.Tickets.Values.Where(static ticket => ticket.Class != Descriptions.GroupDefinitionsClass);
+        entry.AllTickets.Values.Where(static ticket => ticket.Class != Descriptions.GroupDefinitionsClass);
 
     /// <summary>Adds the ids and families that have changed in a peer's entry. Returns false if a change concerns all groups.</summary>
     private bool TryCollectAffectedGroups(PeerId peer, PeerEntry? entry, HashSet<GroupId> ids, HashSet<ulong> families)

@@ -48,7 +48,7 @@ internal sealed class PeerDefinitions
                 _peers[id] = new PeerAnnouncement(peer.Entry);
 
                 // A new peer is no change if it has neither groups nor tickets (the attachments that carry definitions).
-                hasChanged |= announcement is not null || !peer.Entry.Groups.IsEmpty || !peer.Entry.Tickets.IsEmpty;
+                hasChanged |= announcement is not null || !peer.Entry.Groups.IsEmpty || !peer.Entry.AllTickets.IsEmpty;
             }
 
             if (_peers.Count > signedEntries.Count)

@@ -47,7 +47,9 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
             StreamId = stream,
             BufferSize = options.BufferSize,
             MaxBufferedBytes = options.MaxBufferedBytes,
+            Lagging = LagPolicy.Disconnect, // a slow listener gets a gap, and delays no other listener
             StallTimeout = options.StallTimeout,
+            DrainTimeout = context.Options.DrainTimeout,
             AcceptIf = options.AcceptIf,
             Tickets = options.Tickets,
             OnlineWhen = static listeners => listeners.AtLeast(0), // always online

@@ -5,6 +5,7 @@ using Mosaik.Networking.Driver;
 using Mosaik.Networking.Driver.Peers;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
+using Mosaik.Streams.Protocol;
 using Mosaik.Streams.Protocol.Sharing;
 using Mosaik.Waiting;
 
@@ -124,7 +125,11 @@ internal sealed class OutgoingMember<T>
         {
             // An empty frame only checks that the connection is alive.
             var frame = await _link.ReceiveAsync().ConfigureAwait(false);
-            if (!frame.IsEmpty && !_producer.TryHandleMemberFrame(core, Member, frame.Span))
+            if (frame.Span is [WaitReport.Kind, ..])
+            {
+                _producer.OnWaitReport(core, frame.Span);
+            }
+            else if (!frame.IsEmpty && !_producer.TryHandleMemberFrame(core, Member, frame.Span))
             {
                 Close(CloseCode.ProtocolViolation);
                 return;

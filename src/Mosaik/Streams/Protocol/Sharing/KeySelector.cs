@@ -1,6 +1,8 @@
 using System.Reflection;
+using System.Runtime.InteropServices;
 using System.Text;
 using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 using PolyType;
 using PolyType.Abstractions;
@@ -10,18 +12,23 @@ namespace Mosaik.Streams.Protocol.Sharing;
 /// <summary>Computes the hash of a message's key from the key's postcard encoding, whatever the stream's format is. Thread-safe.</summary>
 internal abstract class KeySelector<T>
 {
+    /// <summary>Precedes the name of a key that is hashed with <see cref="KeyLayouts.Normalizer"/>.</summary>
+    public const string NormalizedPrefix = "=";
+
     /// <summary>Returns null if the type has no such readable field or property. An empty name selects the message itself.</summary>
     public static KeySelector<T>? TryCreate(string member)
     {
+        var isNormalized = member.StartsWith(NormalizedPrefix, StringComparison.Ordinal);
+        member = isNormalized ? member[NormalizedPrefix.Length..] : member;
         if (Encoding.UTF8.GetByteCount(member) > Criteria.MaxMemberBytes)
             return null;
         try
         {
             if (member.Length == 0)
-                return new Typed<T>(static (ref T message) => message, PostcardSerializer.Default.GetConverter<T>());
+                return new Typed<T>(static (ref T message) => message, static serializer => serializer.GetConverter<T>(), isNormalized);
             var properties = ListProperties();
             var property = properties.Find(p => p.WireName == member).Shape ?? properties.Find(p => p.Shape.Name == member).Shape;
-            return property?.Accept(new Compiler()) as KeySelector<T>;
+            return property?.Accept(new Compiler(isNormalized)) as KeySelector<T>;
         }
         catch (NotSupportedException)
         {
@@ -40,7 +47,15 @@ internal abstract class KeySelector<T>
     /// <summary>The latest exception from reading or encoding a key.</summary>
     public Exception? Error { get; private set; }
 
-    /// <summary>Returns the key's hash. Null, and a key that cannot be read or encoded, have the hash 0.</summary>
+    /// <summary>The key's type, or null if it has a custom encoding.</summary>
+    public abstract Layout? Layout { get; }
+
+    /// <summary>Whether equal keys can have different encodings, so that normalizing changes their hashes.</summary>
+    public abstract bool HasVariants { get; }
+
+    /// <summary>
+    /// Returns the key's hash. Each null key gets a new hash, so its message waits for no other one. A key that cannot be read or encoded has the hash 0.
+    /// </summary>
     public abstract ulong GetHash(T message);
 
     private static List<(IPropertyShape Shape, string WireName)> ListProperties()
@@ -55,10 +70,18 @@ internal abstract class KeySelector<T>
             attributes?.GetCustomAttributes(typeof(FormerNameAttribute), inherit: true) is [FormerNameAttribute former, ..] ? former.Name : null;
     }
 
-    private sealed class Typed<TKey>(Getter<T, TKey> getter, PostcardConverter<TKey> converter) : KeySelector<T>
+    private sealed class Typed<TKey>(Getter<T, TKey> getter, Func<PostcardSerializer, PostcardConverter<TKey>> getConverter, bool isNormalized) : KeySelector<T>
     {
+        private readonly PostcardConverter<TKey> _converter = getConverter(isNormalized ? KeyLayouts.Normalizer : PostcardSerializer.Default);
+
         // A release may make the key nullable, and its producers must still choose the same members.
         private readonly int _optionTagBytes = Nullable.GetUnderlyingType(typeof(TKey)) is null ? 0 : 1;
+        private long _nullCount;
+        private bool? _hasVariants;
+
+        public override Layout? Layout => field ??= KeyLayouts.Create(getConverter(PostcardSerializer.Default));
+
+        public override bool HasVariants => _hasVariants ??= Layout is { } layout && !layout.Equals(KeyLayouts.Create(getConverter(KeyLayouts.Normalizer)));
 
         public override ulong GetHash(T message)
         {
@@ -67,8 +90,8 @@ internal abstract class KeySelector<T>
             {
                 var key = getter(ref message);
                 if (key is null)
-                    return 0;
-                converter.Write(ref writer, in key);
+                    return Rendezvous.HashKey(MemoryMarshal.AsBytes<long>([Interlocked.Increment(ref _nullCount)]));
+                _converter.Write(ref writer, in key);
                 return Rendezvous.HashKey(writer.Written[_optionTagBytes..]);
             }
             catch (Exception error) when (error is not OutOfMemoryException)
@@ -83,12 +106,12 @@ internal abstract class KeySelector<T>
         }
     }
 
-    private sealed class Compiler : TypeShapeVisitor
+    private sealed class Compiler(bool isNormalized) : TypeShapeVisitor
     {
         public override object? VisitProperty<TDeclaringType, TPropertyType>(
             IPropertyShape<TDeclaringType, TPropertyType> propertyShape, object? state = null) =>
             propertyShape.GetGetter() is Getter<T, TPropertyType> getter
-                ? new Typed<TPropertyType>(getter, PostcardSerializer.Default.GetConverter(propertyShape.PropertyType))
+                ? new Typed<TPropertyType>(getter, serializer => serializer.GetConverter(propertyShape.PropertyType), isNormalized)
                 : null;
     }
 }

@@ -16,6 +16,9 @@ internal sealed partial class SharingCore
     private bool _isVacant;
     private bool _isUnproven = true; // no member has finished a message since the subscription was new or abandoning
 
+    /// <summary>The payload bytes of the unfinished messages.</summary>
+    public long Bytes => _buffer.Bytes;
+
     public long AbandonedCount { get; private set; }
 
     /// <summary>Whether the subscription has lacked members for so long that each new message is given up at once.</summary>

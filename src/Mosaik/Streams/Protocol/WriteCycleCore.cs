@@ -1,0 +1,120 @@
+using System.Runtime.InteropServices;
+
+namespace Mosaik.Streams.Protocol;
+
+/// <summary>A consumer or shared subscription whose full buffer blocks a producer's writes.</summary>
+/// <param name="Receiver">Its identity.</param>
+/// <param name="Count">The number of its buffered messages.</param>
+/// <param name="Bytes">The size of those messages with their frame headers.</param>
+/// <param name="Buffers">The number of buffers that it may fill without the reserve: one for each member.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct FullReceiver(object Receiver, long Count, long Bytes, int Buffers = 1);
+
+/// <summary>What happens to a reader's write while a buffer is full.</summary>
+internal enum CycleVerdict
+{
+    /// <summary>A full receiver does not wait for the reader, so it will make room.</summary>
+    Wait,
+
+    /// <summary>The write would wait for itself, so it is accepted beyond the buffer.</summary>
+    UseReserve,
+
+    /// <summary>The write would wait for itself, and the reserve is used up.</summary>
+    Exhausted,
+}
+
+/// <summary>
+/// Keeps one producer's writes from waiting for themselves (docs/protocol/streams.md#write-cycles). A <i>reader</i> is a consumer or member whose
+/// loop or handler writes. A write is on a cycle if each full receiver has reported that it waits for the write's reader. Every deadlock has such
+/// a write, and a pipeline without a cycle has none.
+/// </summary>
+internal sealed class WriteCycleCore(string stream, int bufferSize, long maxBufferedBytes)
+{
+    /// <summary>The size of the reserve in messages, as a multiple of the buffer size.</summary>
+    public const int ReserveFactor = 64;
+
+    /// <summary>How long nothing may move with an exhausted reserve before a write fails. It is below the default stall timeout.</summary>
+    public static readonly TimeSpan FailureDelay = TimeSpan.FromSeconds(2);
+
+    // Flow control frees space in steps of up to half its window. A smaller reserve could not bridge one step.
+    private const long MinReserveBytes = 1024 * 1024;
+
+    private readonly Dictionary<(object Receiver, ulong Reader), (WaitPath Path, TimeSpan ExpiresAt)> _paths = [];
+    private readonly Dictionary<object, int> _pathCounts = [];
+    private TimeSpan _nextCleanupAt, _lastExpiresAt, _failsUntil;
+
+    /// <summary>Returns whether a buffer has exceeded its limits by the whole reserve.</summary>
+    public static bool IsExhausted(FullReceiver receiver, int bufferSize, long maxBufferedBytes) =>
+        receiver.Bytes / (receiver.Buffers + 1) >= maxBufferedBytes
+        || (receiver.Count / (receiver.Buffers + ReserveFactor) >= bufferSize && receiver.Bytes >= MinReserveBytes);
+
+    /// <summary>Whether any receiver waits for a reader. If not, each write simply waits.</summary>
+    public bool HasReports(TimeSpan now) => now < _lastExpiresAt;
+
+    public void OnReport(object receiver, List<WaitPath> paths, TimeSpan now)
+    {
+        RemoveExpired(now);
+        _lastExpiresAt = now + WaitReport.Lifetime;
+        foreach (var path in paths)
+        {
+            if (!_paths.ContainsKey((receiver, path.Reader)))
+            {
+                if (_pathCounts.GetValueOrDefault(receiver) >= WaitReport.MaxPaths)
+                    continue;
+                _pathCounts[receiver] = _pathCounts.GetValueOrDefault(receiver) + 1;
+            }
+
+            _paths[(receiver, path.Reader)] = (path, _lastExpiresAt);
+        }
+    }
+
+    /// <summary>Returns the readers that a blocked write waits for.</summary>
+    public List<WaitPath> GetPaths(List<FullReceiver> receivers, TimeSpan now) =>
+    [
+        .. from pair in _paths
+           where now < pair.Value.ExpiresAt && receivers.Exists(full => full.Receiver == pair.Key.Receiver)
+           orderby pair.Key.Reader
+           select WaitReport.Extend(stream, pair.Value.Path),
+    ];
+
+    /// <summary>Decides about a write of <paramref name="reader"/>. <paramref name="cycle"/> names the streams of an exhausted cycle.</summary>
+    public CycleVerdict Decide(ulong reader, List<FullReceiver> receivers, TimeSpan now, out string? cycle)
+    {
+        cycle = null;
+        foreach (var full in receivers)
+        {
+            if (!_paths.TryGetValue((full.Receiver, reader), out var report) || now >= report.ExpiresAt)
+                return CycleVerdict.Wait;
+            if (IsExhausted(full, bufferSize, maxBufferedBytes))
+                cycle ??= WaitReport.Extend(stream, report.Path).Streams + stream;
+        }
+
+        return receivers.Count == 0 ? CycleVerdict.Wait : cycle is null ? CycleVerdict.UseReserve : CycleVerdict.Exhausted;
+    }
+
+    /// <summary>
+    /// Returns whether a write with an exhausted reserve fails now. Writes that follow a failure do not wait again, so that a reader which
+    /// catches the error can empty the buffer at full speed.
+    /// </summary>
+    /// <param name="stuckSince">When the write's reader last read a message or got the reserve.</param>
+    /// <param name="now">Monotonic time.</param>
+    public bool TryFail(TimeSpan stuckSince, TimeSpan now)
+    {
+        if (now >= _failsUntil && now - stuckSince < FailureDelay)
+            return false;
+        _failsUntil = now + FailureDelay;
+        return true;
+    }
+
+    private void RemoveExpired(TimeSpan now)
+    {
+        if (now < _nextCleanupAt)
+            return;
+        _nextCleanupAt = now + WaitReport.Lifetime;
+        foreach (var (key, report) in _paths)
+        {
+            if (now >= report.ExpiresAt && _paths.Remove(key) && --_pathCounts[key.Receiver] == 0)
+                _pathCounts.Remove(key.Receiver);
+        }
+    }
+}
