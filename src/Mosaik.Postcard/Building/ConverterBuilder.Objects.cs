@@ -147,6 +147,7 @@ internal sealed partial class ConverterBuilder
         };
         writer.Converter = converter;
         writer.IsOption = isOption;
+        writer.FormerName = member.FormerName;
         writer.DefaultWriter = CreateDefaultWriter(propertyShape, member.Parameter, writer, converter, isOption);
         return (writer, reader);
     }

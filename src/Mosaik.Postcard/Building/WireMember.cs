@@ -14,6 +14,11 @@ internal sealed record WireMember(IPropertyShape Property, IParameterShape? Para
     /// </summary>
     public bool NeedsLateSetter => Parameter is null && !Property.HasSetter;
 
+    /// <summary>The declared former name, or null. On a positional record, an attribute without a target belongs to the parameter.</summary>
+    public string? FormerName =>
+        (Property.AttributeProvider.GetCustomAttributes<Attribute>().OfType<IFormerName>().FirstOrDefault()
+            ?? Parameter?.AttributeProvider.GetCustomAttributes<Attribute>().OfType<IFormerName>().FirstOrDefault())?.Name;
+
     /// <summary>
     /// Returns an object's serialized members in wire order. A property or field is serialized if it can be set through a constructor
     /// parameter of the same name and type, an initializer, a setter or <see cref="LateSetters"/>. Members are sorted by

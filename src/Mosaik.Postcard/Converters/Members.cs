@@ -8,6 +8,9 @@ internal abstract class MemberWriter<TOwner>
     /// <summary>The member's name, for error messages.</summary>
     public string Name { get; set; } = "";
 
+    /// <summary>The name that the member had in an earlier release, or null.</summary>
+    public string? FormerName { get; set; }
+
     /// <summary>The converter of the member's type. Used to describe the member in the object's schema.</summary>
     public PostcardConverter Converter { get; set; } = null!; // set by the builder right after construction
 

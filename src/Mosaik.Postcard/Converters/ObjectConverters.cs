@@ -47,8 +47,10 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
         writer.Leave();
     }
 
-    internal sealed override LayoutNode Describe(LayoutBuilder builder) =>
-        new(NodeKind.Record, LayoutBuilder.GetTypeName(Type), [.. members.Select(m => builder.CreateMember(m.Name, m.Converter, isOption: m.IsOption))]);
+    internal sealed override LayoutNode Describe(LayoutBuilder builder) => new(NodeKind.Record, LayoutBuilder.GetTypeName(Type),
+    [
+        .. members.Select(m => builder.CreateMember(m.Name, m.Converter, m.IsOption) with { Tag = m.FormerName is { } name ? LayoutMember.HashName(name) : 0 }),
+    ]);
 
     /// <summary>Creates an object without setting any member.</summary>
     protected abstract T CreateDefaultInstance();

@@ -63,6 +63,8 @@ internal sealed class Layout : IEquatable<Layout>
 
     public LayoutMember? FindRole(string role) => Roles.FirstOrDefault(member => member.Name == role);
 
+    public Layout WithRoles(ImmutableArray<LayoutMember> roles) => new(Nodes.SetItem(0, Nodes[0] with { Members = roles }));
+
     public bool Equals(Layout? other) => other is not null && Encoded.Span.SequenceEqual(other.Encoded.Span);
 
     public override bool Equals(object? obj) => Equals(obj as Layout);

@@ -137,9 +137,16 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
         for (var i = 0; i < commonCount; i++)
         {
             var (member, otherMember) = (localNode.Members[i], otherNode.Members[i]);
-            // A different name is a harmless rename, unless a new field has taken the position of a removed field.
-            if (member.Name != otherMember.Name && member.IsRemoved != otherMember.IsRemoved)
+            if (member.IsRemoved != otherMember.IsRemoved && !member.IsSameField(otherMember))
                 return DescribeReuse(localNode, member, otherMember);
+
+            // Different programs name the fields of a message as they like, and the fields of a key cannot be replaced, because it cannot grow.
+            if (pair.Use == LayoutUse.Value && !member.IsRemoved && !member.IsSameField(otherMember))
+            {
+                return $"{localNode.Name}.{member.Name} has the position of {otherMember.Name} in the other release, and would get its values. If it is the same "
+                    + $"member, add [FormerName(\"{otherMember.Name}\")] to it. Otherwise keep {otherMember.Name} and add {member.Name} at the end, {MigrationAdvice}";
+            }
+
             var mayReadDefault = (member.MayBeAbsent || otherMember.MayBeAbsent) && pair is { Use: LayoutUse.Value, IsOutermost: true };
             if (mayReadDefault && !HaveSameDefault(member, otherMember))
             {

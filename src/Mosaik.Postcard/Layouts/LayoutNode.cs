@@ -1,4 +1,7 @@
+using System.Buffers.Binary;
 using System.Collections.Immutable;
+using System.Security.Cryptography;
+using System.Text;
 
 namespace Mosaik.Postcard.Layouts;
 
@@ -82,7 +85,9 @@ internal sealed record LayoutNode(NodeKind Kind, string Name, ImmutableArray<Lay
 /// <summary>A child of a <see cref="LayoutNode"/>: a record field, enum member, union case, element type or role.</summary>
 /// <param name="Name">The member's name. Empty for an element type.</param>
 /// <param name="Type">The node index of the member's type, or <see cref="NoType"/> for an enum member.</param>
-/// <param name="Tag">An enum member's value, a union case's tag, or a role's <see cref="LayoutUse"/>.</param>
+/// <param name="Tag">
+/// An enum member's value, a union case's tag, or a role's <see cref="LayoutUse"/>. For a renamed field, the <see cref="HashName"/> of its first name.
+/// </param>
 internal sealed record LayoutMember(string Name, int Type, ulong Tag = 0)
 {
     public const int NoType = -1;
@@ -98,4 +103,11 @@ internal sealed record LayoutMember(string Name, int Type, ulong Tag = 0)
 
     /// <summary>Whether only other releases have this member. Stored values may contain it, but this release cannot read it.</summary>
     public bool IsRemoved { get; init; }
+
+    private ulong FieldIdentity => Tag != 0 ? Tag : HashName(Name);
+
+    public static ulong HashName(string name) => BinaryPrimitives.ReadUInt64LittleEndian(SHA256.HashData(Encoding.UTF8.GetBytes(name)));
+
+    /// <summary>Whether two fields have the same name, or have had the same first name.</summary>
+    public bool IsSameField(LayoutMember other) => Name == other.Name || FieldIdentity == other.FieldIdentity;
 }

@@ -259,7 +259,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             var payload = commands[i].Span;
             var isValid = TryStripHeaders(ref payload, out var id)
                 && (AppliesInPlace || CommandCodec.TryDecode(payload, out _decodedCommands[i]!)); // the value is not used on failure
-            var unknownData = isValid ? skipCheck?.CheckSkippedValues(payload) : Layouts?.ExplainDecodingFailure(payload);
+            var unknownData = isValid ? skipCheck?.CheckSkippedValues(payload, firstIndex + (ulong)i) : Layouts?.ExplainDecodingFailure(payload);
             if (!isValid || unknownData is not null)
                 throw new MosaikDecodeException(
                     $"committed command {firstIndex + (ulong)i} is not a valid {typeof(TCommand).GetDisplayName()}{(unknownData is null ? "" : $": {unknownData.Message}")}",

@@ -39,11 +39,11 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
 
     public static bool IsDamaged(Layout layout) => layout.FindRole(RoleName) is { } role && Decode(role.Default ?? []) is null;
 
-    public static Layout RemoveFrom(Layout layout) => layout.FindRole(RoleName) is { } role ? WithRoles(layout, layout.Roles.Remove(role)) : layout;
+    public static Layout RemoveFrom(Layout layout) => layout.FindRole(RoleName) is { } role ? layout.WithRoles(layout.Roles.Remove(role)) : layout;
 
     /// <summary>Removes the history and the schema from which <see cref="Read"/> would derive one.</summary>
     public static Layout RemoveSchemasFrom(Layout layout) =>
-        WithRoles(layout, [.. RemoveFrom(layout).Roles.Select(static role => role with { Default = null })]);
+        layout.WithRoles([.. RemoveFrom(layout).Roles.Select(static role => role with { Default = null })]);
 
     /// <summary>Returns what the release with the layout <paramref name="local"/> would misread in data with the layout <paramref name="stored"/>.</summary>
     public static List<JsonChange> FindChanges(Layout? local, Layout? stored) =>
@@ -75,7 +75,7 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
         for (var kept = schemas; ; kept = kept.RemoveAt(kept[0].Equals(current) ? 1 : 0))
         {
             if (kept.Length <= MaxSchemas && Encode(kept, maxBytes) is { } bytes
-                && WithRoles(layout, layout.Roles.Add(new(RoleName, json.Type) { Default = bytes })) is var result && result.Encoded.Length <= maxBytes - ReservedBytes)
+                && layout.WithRoles(layout.Roles.Add(new(RoleName, json.Type) { Default = bytes })) is var result && result.Encoded.Length <= maxBytes - ReservedBytes)
                 return result;
             if (kept.Length == 1)
                 return layout;
@@ -127,8 +127,6 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
     // A default from a coarse clock or a random number may look constant at one start of a program, and vary at the next.
     private static bool MayVaryAlready(JsonChange change, JsonSchema running) =>
         change.Kind == JsonChangeKind.VaryingDefault && running.Find(change.Absent?.Path) is { Default: null, IsRequired: false, IsIgnored: false };
-
-    private static Layout WithRoles(Layout layout, ImmutableArray<LayoutMember> roles) => new(layout.Nodes.SetItem(0, layout.Nodes[0] with { Members = roles }));
 
     private static JsonHistory? Decode(byte[] compressed)
     {

@@ -122,6 +122,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         _coreAndWriter = (new JournalCore(opened, log, snapshotStore, settings.IsDurable, limits), new JournalWriter(opened));
         History = opened.History;
         _groupFileRecorder?.Initialize(opened.Log.Last, History);
+        context.Layouts?.OnLogComplete(opened.Log.Last.Index);
         if (opened.Damage is { } damage)
             StorageLog.Quarantined(context.Logger, _groupId, Path, damage);
         else if (!opened.IsNew)

@@ -21,6 +21,7 @@ namespace Mosaik.Groups.Driver.Layouts;
 internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts localLayouts)
 {
     private GroupId _group = context.GroupId;
+    private LayoutRecord _merged = new(localLayouts.Data); // the record without its AppliedRelease
     private string? _lastLoggedConflict;
 
     // The peer process (peer id and start time) whose exit will resolve the conflict. Null if there is no conflict or the conflict is
@@ -60,7 +61,7 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
         if (_group == context.GroupId)
             return;
         _group = context.GroupId;
-        Record = new(localLayouts.Data);
+        SetRecord(new(localLayouts.Data), AppliedRelease.None);
         IsDirectoryIncompatible = false;
         SetConflict(null);
     }
@@ -71,14 +72,14 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
     /// </summary>
     public bool AcceptStoredLayout(Layout storedLayout)
     {
-        if ((Record.Layout.FindConflict(storedLayout, keysMayGrow: true) ?? CheckJson(storedLayout)) is { } conflict)
+        if ((_merged.Layout.FindConflict(storedLayout, keysMayGrow: true) ?? CheckJson(storedLayout)) is { } conflict)
         {
             SetConflict(CreateSuspension("its data directory was written by a release", conflict));
             IsDirectoryIncompatible = true;
         }
         else
         {
-            Record = Record.Merge(storedLayout);
+            AddToRecord(storedLayout, ReadApplied(storedLayout, mayBeLenient: true));
         }
 
         return !IsDirectoryIncompatible;
@@ -89,7 +90,7 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
     /// <summary>Returns why this release would misread a backup with the given layout, or null if the layout is compatible or unknown.</summary>
     public string? FindBackupConflict(string? layout) =>
         !string.IsNullOrEmpty(layout) && LayoutRecord.Parse(layout) is { } backupLayout
-        && (Record.Layout.FindConflict(backupLayout, keysMayGrow: true) ?? CheckJson(backupLayout)) is { } conflict
+        && (_merged.Layout.FindConflict(backupLayout, keysMayGrow: true) ?? CheckJson(backupLayout)) is { } conflict
             ? CreateSuspension("its backup was written by a release", conflict).Cause
             : null;
 
@@ -97,7 +98,7 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
     public void AddBackupLayout(string? layout)
     {
         if (!string.IsNullOrEmpty(layout) && LayoutRecord.Parse(layout) is { } backupLayout)
-            Record = Record.Merge(backupLayout);
+            AddToRecord(backupLayout, ReadApplied(backupLayout, mayBeLenient: true));
     }
 
     public LayoutClaim CreateClaim(LocalProgress progress, int memberCount) => new(Record.Layout, progress, memberCount)
@@ -120,12 +121,13 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
         }
 
         // Only the member that lacks the data can be the one that introduces a JSON change.
-        if ((Record.Layout.FindConflict(claim.Data, keysMayGrow: true) ?? (local.Progress < claim.Progress ? CheckJson(claim.Data) : null)) is not { } conflict)
+        if ((_merged.Layout.FindConflict(claim.Data, keysMayGrow: true) ?? (local.Progress < claim.Progress ? CheckJson(claim.Data) : null)) is not { } conflict)
         {
             // A joining node may refuse its own release. If this record listed that release, the next attempt would look like a rollback.
             var isNewcomer = claim.Progress < local.Progress;
-            var mayRefuseItself = isNewcomer && FindJsonChange(claim.Data, Record.Layout) is not null;
-            Record = Record.Merge(mayRefuseItself ? JsonHistory.RemoveSchemasFrom(claim.Data) : claim.Data, isNewcomer);
+            var mayRefuseItself = isNewcomer && FindJsonChange(claim.Data, _merged.Layout) is not null;
+            var applied = _isCatchingUp ? ReadApplied(claim.Data, mayBeLenient: !claim.RefusesSkippedValues) : AppliedRelease.None;
+            AddToRecord(mayRefuseItself ? JsonHistory.RemoveSchemasFrom(claim.Data) : claim.Data, applied, isNewcomer);
             Members.Set(new(peer.Id, peer.Version.Start)
             {
                 Postcard = localLayouts.FindUnreadableParts(claim),
@@ -174,6 +176,8 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
         }
 
         _isCatchingUp = !core.IsOnline;
+        if (core.IsOnline)
+            OnLogComplete(core.LogPosition.Index);
     }
 
     // The stored values cannot be searched before the group has opened them, so every change is only a suspicion.

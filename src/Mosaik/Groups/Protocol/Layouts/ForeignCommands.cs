@@ -11,20 +11,15 @@ namespace Mosaik.Groups.Protocol.Layouts;
 internal sealed class ForeignCommands
 {
     private readonly GroupLayouts _local;
-    private readonly JsonDifference[] _jsonWriters = [], _jsonWritersWithAdditions = [];
+    private readonly JsonDifference[] _jsonWriters, _jsonWritersWithAdditions;
 
     /// <param name="local">The layouts of this release.</param>
     /// <param name="record">The merged layout of all releases that may have written the log.</param>
     public ForeignCommands(GroupLayouts local, Layout record)
     {
         (_local, Record) = (local, record);
-        if (local.JsonCommands is { } schema)
-        {
-            var defaults = new JsonDefaultTable(record);
-            _jsonWriters = [.. (JsonHistory.Read(record)?.Schemas ?? []).Where(other => !other.Equals(schema)).Select(other => new JsonDifference(other, schema, defaults))];
-            _jsonWritersWithAdditions = Array.FindAll(_jsonWriters, static difference => difference.HasAdditions);
-        }
-
+        _jsonWriters = FindJsonWriters(record, local.JsonCommands);
+        _jsonWritersWithAdditions = Array.FindAll(_jsonWriters, static difference => difference.HasAdditions);
         MaySkip = _jsonWritersWithAdditions.Length > 0 || GetFields(record).Any(static field => field.IsRemoved);
     }
 
@@ -32,6 +27,11 @@ internal sealed class ForeignCommands
 
     /// <summary>Whether this release may decode a command of another release without noticing a part of it.</summary>
     public bool MaySkip { get; }
+
+    /// <summary>Whether the release that has written a record lacks a part of another release in that record.</summary>
+    public static bool HasUnknownParts(Layout record) =>
+        GetFields(record).Any(static field => field.IsRemoved)
+        || Array.Exists(FindJsonWriters(record, JsonLayout.ExtractSchema(record)), static difference => difference.HasAdditions);
 
     /// <summary>Returns the fields of the outermost records of postcard commands, which are the only fields that a release can add.</summary>
     public static IEnumerable<LayoutMember> GetFields(Layout layout)
@@ -52,6 +52,14 @@ internal sealed class ForeignCommands
         foreach (var difference in isDecoded ? _jsonWritersWithAdditions : _jsonWriters)
             found = found is { IsUnreadable: true } ? found : difference.FindUnknownPart(command) ?? found;
         return _local.PostcardCommands is { } converter ? FindPostcardPart(command, converter, isDecoded) : found?.Name;
+    }
+
+    private static JsonDifference[] FindJsonWriters(Layout record, Layout? reader)
+    {
+        if (reader is null)
+            return [];
+        var defaults = new JsonDefaultTable(record);
+        return [.. (JsonHistory.Read(record)?.Schemas ?? []).Where(other => !other.Equals(reader)).Select(other => new JsonDifference(other, reader, defaults))];
     }
 
     private string? FindPostcardPart(ReadOnlySpan<byte> command, PostcardConverter converter, bool isDecoded)
