@@ -30,7 +30,7 @@ internal sealed partial class IndexCorpus : Database
         Add(r => r.NamedLevel, (r, v) => r.NamedLevel = v, Level.VeryLow, Level.Normal, Level.High, (Level)99);
         Add(r => r.Rights, (r, v) => r.Rights = v, null, Rights.Read, Rights.Read | Rights.Write, Rights.Own);
         Add(r => r.Id, (r, v) => r.Id = v, Guid.Empty, CreateGuid(1), CreateGuid(256), Guid.AllBitsSet);
-        Add(r => r.Time, (r, v) => r.Time = v, default, Noon.ToLocalTime(), new DateTime(Noon.Ticks + 1, DateTimeKind.Unspecified), Noon.AddTicks(2));
+        Add(r => r.Time, (r, v) => r.Time = v, Noon.AddDays(-9).ToLocalTime(), Noon, new DateTime(Noon.Ticks + 1, DateTimeKind.Unspecified), Noon.AddTicks(2));
         Add(r => r.Instant, (r, v) => r.Instant = v, default, new DateTimeOffset(Noon.Ticks, TimeSpan.FromHours(9)), new DateTimeOffset(Noon.AddHours(-1)), DateTimeOffset.MaxValue);
         Add(r => r.Date, (r, v) => r.Date = v, null, DateOnly.MinValue, new DateOnly(2024, 2, 29), DateOnly.MaxValue);
         Add(r => r.Clock, (r, v) => r.Clock = v, TimeOnly.MinValue, new TimeOnly(1), new TimeOnly(9, 30), TimeOnly.MaxValue);

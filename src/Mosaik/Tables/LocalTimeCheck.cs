@@ -11,8 +11,8 @@ namespace Mosaik.Collections;
 /// </summary>
 internal static class LocalTimeCheck
 {
-    /// <summary>Returns whether a local time meets another kind, and whether the index misreads an unspecified bound of local rows.</summary>
-    public static (bool IsMixed, bool IsWrong) Run(IndexBinding binding, Tree<StoredItem> entries, IndexValue[] from, IndexValue[]? to)
+    /// <summary>Returns whether a local time meets another kind.</summary>
+    public static bool IsMixed(IndexBinding binding, Tree<StoredItem> entries, IndexValue[] from, IndexValue[]? to)
     {
         var bounds = from.Index().Concat((to ?? []).Index()).Select(static bound => (bound.Index, Kind: IndexTypes.GetKind(bound.Item.Value)))
             .Where(static bound => bound.Kind is not null).ToArray();
@@ -23,7 +23,7 @@ internal static class LocalTimeCheck
         // If the rows have the other kind, C# selects the rows of the reinterpreted query. Two different spans differ in a first or last row.
         var returned = IndexAgreement.Locate(entries, from, to);
         var selected = IndexAgreement.Locate(entries, Reinterpret(from), to is null ? null : Reinterpret(to));
-        var (isMixed, isWrong) = (false, false);
+        var isMixed = false;
         foreach (var position in new[] { returned.Start, returned.End - 1, selected.Start, selected.End - 1 }.Distinct())
         {
             var (isReturned, isSelected) = (position >= returned.Start && position < returned.End, position >= selected.Start && position < selected.End);
@@ -31,13 +31,9 @@ internal static class LocalTimeCheck
                 continue;
             isMixed |= Array.Exists(bounds, bound =>
                 IndexTypes.GetKind(row[bound.Index].Value) is { } kind && (kind == DateTimeKind.Local) != (bound.Kind == DateTimeKind.Local));
-
-            // A stored time without an offset is specified as UTC, and a query with a UTC time asks for instants. Neither proves a mistake.
-            isWrong |= isReturned != isSelected && askedKind == DateTimeKind.Unspecified
-                && Array.TrueForAll(bounds, bound => bound.Kind != DateTimeKind.Utc && IndexTypes.GetKind(row[bound.Index].Value) == DateTimeKind.Local);
         }
 
-        return (isMixed, isWrong);
+        return isMixed;
 
         IndexValue[] Reinterpret(IndexValue[] bound) => [.. bound.Select((value, i) =>
             IndexTypes.GetKind(value.Value) == askedKind && value.Value is DateTime time ? binding.Members[i].Describe(DateTime.SpecifyKind(time, otherKind)) : value)];

@@ -46,7 +46,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
             TableName = DatabaseView?.DeclaredName ?? StoreId.Name ?? StoreId.ToString("S", null),
             TableId = View.TableId,
             Replica = _driver,
-            OnLocalTime = warnings is null ? null : () => warnings.OnLocalTime("its key"),
+            OnLocalTime = warnings is null ? null : () => throw warnings.RefuseLocalTime("its key"),
         };
     }
 

@@ -66,28 +66,19 @@ public class TableIndex<TIndexKey, TKey, TValue>
         var end = to.HasValue ? Binding.GetValues(to.Value, count) : null;
         if (to.HasValue && end is null)
             return;
-        if (hasWallClockTime && LocalTimeCheck.Run(Binding, entries, start, end) is (IsMixed: true, var isWrong))
-        {
-            var place = $"the index {Definition.Name}";
-            _warnings.OnLocalTime(place);
-            if (isWrong)
-                throw _warnings.Refuse(QueryWarnings.DescribeLocalTime(place));
-        }
-
+        if (hasWallClockTime && LocalTimeCheck.IsMixed(Binding, entries, start, end))
+            throw _warnings.RefuseLocalTime($"the index {Definition.Name}");
         if (Binding.Agreement is not { } agreement)
             return;
         lock (agreement.SyncRoot)
         {
             agreement.Advance(entries);
-            if (!agreement.Agrees(start, end))
-                throw _warnings.Refuse(QueryWarnings.DescribeOrder(Definition.Name));
+            if ((end is not null && !agreement.IsOrdered) || !agreement.Agrees(start, end))
+                throw _warnings.RefuseOrder(Definition.Name);
         }
-
-        if (end is not null)
-            CheckOrder(entries); // each range of a misordered index costs a scan, which the operator must know
     }
 
-    /// <summary>Reports entries that are not in the order of their members. The caller may not depend on the order, so this is only a suspicion.</summary>
+    /// <summary>Throws if the entries are not in the order of their members.</summary>
     internal void CheckOrder(Tree<StoredItem> entries)
     {
         if (Binding.Agreement is not { } agreement)
@@ -96,7 +87,7 @@ public class TableIndex<TIndexKey, TKey, TValue>
         {
             agreement.Advance(entries);
             if (!agreement.IsOrdered)
-                _warnings.OnWrongOrder(Definition.Name);
+                throw _warnings.RefuseOrder(Definition.Name);
         }
     }
 

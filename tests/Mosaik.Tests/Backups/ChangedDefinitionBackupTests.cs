@@ -89,9 +89,8 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         Open(green, "other", secret: null);
         var orders = Open(green, "orders", "new");
         await WaitAsync();
-        Assert.Equal(!hasClusterId, orders.When.Online().IsMet);
-        if (hasClusterId)
-            Assert.Matches(before is null ? "exists on .*Secret.*AllowEmptyStart" : "another Secret.*AllowEmptyStart.*tenant", orders.MissingVoters);
+        Assert.False(orders.When.Online().IsMet);
+        Assert.Matches(before is null ? "exists on .*Secret.*AllowEmptyStart" : "another Secret.*AllowEmptyStart.*tenant", orders.MissingVoters);
 
         // An application with a secret per tenant opens both.
         Open(green, "orders", before);
@@ -111,7 +110,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
     });
 
     [Fact]
-    public void A_tenant_in_the_data_directory_is_reported_and_does_not_block_the_next_one() => _world.Run(async () =>
+    public void A_tenant_in_the_data_directory_blocks_the_next_one_unless_it_may_start_empty() => _world.Run(async () =>
     {
         var (node, options) = await StartClusterAsync(StoredOptions);
         await WriteAndCloseAsync(Open(node, "orders", "a"));
@@ -119,8 +118,13 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
 
         node = await _world.StartAsync("shop", options);
         Open(node, "other", secret: null);
-        await WriteAsync(Open(node, "orders", "b"));
-        Assert.Contains(node.Local.Findings.GetFindings(), static finding => finding is { Code: "unopened-data", Level: FindingLevel.Degraded });
+        await using (var refused = Open(node, "orders", "b"))
+        {
+            await WaitAsync();
+            Assert.Contains("AllowEmptyStart", refused.MissingVoters, StringComparison.Ordinal);
+        }
+
+        await WriteAsync(node.Collections.Map<int, int>("orders", new() { Secret = UniqueId.From("b"), AllowEmptyStart = true }));
     });
 
     [Fact]
@@ -140,33 +144,13 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
     });
 
     [Fact]
-    public void Tenants_are_recognized_among_more_groups_than_a_new_group_compares() => _world.Run(async () =>
-    {
-        var (blue, options) = await StartClusterAsync(Options);
-        await WriteAsync(Open(blue, "orders", "a"));
-        await WriteAsync(Open(blue, "orders", "b"));
-
-        // List 64 more directories between those of the two tenants.
-        var family = GroupDefinition.GetCollectionFamily(GroupKey.FromName(StoreId.From("orders"), UniqueId.From("a")));
-        var otherFamily = GroupDefinition.GetCollectionFamily(GroupKey.FromName(StoreId.From("orders"), UniqueId.From("b")));
-        var first = new[] { family, otherFamily }.Select(BackupNames.GetNamePrefix).Order(StringComparer.Ordinal).First();
-        Assert.True(Directory.Exists(Path.Combine(_store.FullName, first)));
-        for (var i = 0; i < 64; i++)
-            File.Create(Path.Combine(_store.FullName, first, $"ffffffffffffffffffffffffffffff{i:x2}")).Dispose();
-
-        var green = await _world.StartAsync("shop", options);
-        Open(green, "other", secret: null);
-        await WriteAsync(Open(green, "orders", "c"));
-    });
-
-    [Fact]
-    public void Stored_groups_with_different_keys_may_share_a_name() => _world.Run(async () =>
+    public void Stored_groups_with_different_keys_may_share_a_name_if_they_may_start_empty() => _world.Run(async () =>
     {
         foreach (var room in (string[])["a", "b"])
         {
             await using var node = await _world.StartAsync("shop", StoredOptions with { Policy = new() { IsStrict = true } });
             Open(node, "other", secret: null);
-            var group = node.Groups.Join(GroupKey.FromName(StoreId.From("room"), UniqueId.From(room)), new Tally(), new GroupOptions { Name = "room" });
+            var group = node.Groups.Join(GroupKey.FromName(StoreId.From("room"), UniqueId.From(room)), new Tally(), new GroupOptions { Name = "room", AllowEmptyStart = room == "b" });
             await WaitAsync();
             Assert.True(group.IsOnline, group.MissingVoters);
             await group.ExecuteAsync(1);
@@ -217,7 +201,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
     });
 
     [Theory, InlineData(true), InlineData(false)]
-    public void A_database_that_is_not_running_is_reported_and_does_not_block_a_new_table(bool isRestored) => _world.Run(async () =>
+    public void A_database_that_is_not_running_blocks_a_new_table_until_it_is_opened(bool isRestored) => _world.Run(async () =>
     {
         var options = isRestored ? Options : StoredOptions with { Backup = null };
         var node = await _world.StartAsync("shop", options);
@@ -228,10 +212,10 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         node = await _world.StartAsync("shop", options with { RestoreFrom = options.Backup });
         var table = node.Collections.Table<int, Account>("unrelated");
         await WaitAsync();
-        Assert.True(table.When.Online().IsMet && node.CheckReadiness().IsReady, $"{node.CheckReadiness()}");
-        Assert.Contains("has a database that no running node has opened", Assert.Single(FindUnopenedData()).Cause, StringComparison.Ordinal);
+        Assert.Matches("has a database that no running node has opened.*AllowEmptyStart", $"{node.CheckReadiness()}");
         OpenDatabaseTable();
         await WaitAsync();
+        Assert.True(table.When.Online().IsMet && node.CheckReadiness().IsReady, $"{node.CheckReadiness()}");
         Assert.Empty(FindUnopenedData());
 
         Table<int, Account> OpenDatabaseTable() => node.Collections.Database("main", static schema => new Codecs.MigrationTests.Accounts(schema, "old", migration: null)).Table;

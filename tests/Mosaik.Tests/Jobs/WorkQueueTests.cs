@@ -1,3 +1,5 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using Mosaik.Groups;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Protocol.Schedules;
@@ -131,7 +133,7 @@ public sealed partial class WorkQueueTests : IDisposable
     public void A_job_that_a_release_cannot_read_waits_for_a_release_that_can() => _world.Run(async () =>
     {
         var queue = (await OpenAsync(1))[0];
-        var old = (await _world.StartAsync("jobs", new() { Replicas = 1 })).Jobs.WorkQueue<int>("jobs", new() { Role = GroupRole.Learner });
+        var old = (await _world.StartAsync("jobs", new() { Replicas = 1 })).Jobs.WorkQueue<Unreadable>("jobs", new() { Role = GroupRole.Learner });
         _ = old.ProcessAsync(static (_, _) => Task.CompletedTask, new() { MaxAttempts = 1 });
         await queue.EnqueueAsync("text");
         await PassAsync(10);
@@ -219,5 +221,16 @@ public sealed partial class WorkQueueTests : IDisposable
         foreach (var queue in queues)
             await queue.When.Online();
         return queues;
+    }
+
+    // A converter hides the type from the comparison of the releases.
+    [JsonConverter(typeof(UnreadableConverter))]
+    private sealed record Unreadable;
+
+    private sealed class UnreadableConverter : JsonConverter<Unreadable>
+    {
+        public override Unreadable Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) => throw new JsonException();
+
+        public override void Write(Utf8JsonWriter writer, Unreadable value, JsonSerializerOptions options) => writer.WriteNumberValue(0);
     }
 }

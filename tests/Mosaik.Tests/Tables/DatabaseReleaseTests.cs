@@ -111,20 +111,6 @@ public sealed class DatabaseReleaseTests : IDisposable
         async Task WriteAsync<T>(string table, T value) => await (await DeployAsync<T>(node, table, options)).Rows.SetAsync(1, value);
     });
 
-    [Fact]
-    public void A_rename_without_a_migration_is_reported_until_the_earlier_table_is_declared() => _world.Run(async () =>
-    {
-        var node = await StartAsync();
-        await (await DeployAsync<User>(node, "users")).Rows.SetAsync(1, new("a"));
-        Assert.Empty((await DeployAsync<User>(node, "people")).Rows);
-        Assert.True(node.CheckReadiness().IsReady);
-        var finding = Assert.Single(node.Local.Findings.GetFindings(), static finding => finding.Code == "unopened-data");
-        Assert.StartsWith("To rename 'users' to 'people'", finding.Fix, StringComparison.Ordinal);
-
-        Assert.Single((await DeployAsync<User>(node, "users")).Rows);
-        Assert.DoesNotContain(node.Local.Findings.GetFindings(), static finding => finding.Code == "unopened-data");
-    });
-
     [Theory, InlineData(false), InlineData(true)]
     public void The_source_of_a_migration_does_not_block_another_new_table(bool ignoresLateWrites) => _world.Run(async () =>
     {

@@ -34,7 +34,7 @@ public sealed class IndexAgreementTests : IDisposable
     }
 
     [Fact]
-    public void A_range_is_refused_exactly_if_it_would_be_wrong() => _world.Run(async () =>
+    public void A_range_is_refused_exactly_if_it_would_be_wrong_or_the_rows_are_out_of_order() => _world.Run(async () =>
     {
         var database = await OpenAsync<Invoice>();
         var (random, answered, refused) = (new Random(1), 0, 0);
@@ -51,9 +51,9 @@ public sealed class IndexAgreementTests : IDisposable
             var numbers = snapshot.Of(database.Rows).Select(static row => row.Value.Member.Number).ToArray();
             var expected = numbers.Where(number => number >= from && number < to).Order();
             var byText = numbers.Where(number => string.CompareOrdinal($"{number}", $"{from}") >= 0 && string.CompareOrdinal($"{number}", $"{to}") < 0).Order();
-            if (expected.SequenceEqual(byText))
+            if (expected.SequenceEqual(byText) && numbers.Order().SequenceEqual(numbers.OrderBy(static number => $"{number}", StringComparer.Ordinal)))
             {
-                Assert.Equal(expected, snapshot.Range(database.Index, new(from), new(to)).Select(static row => row.Value.Member.Number).Order());
+                Assert.Equal(expected, snapshot.Range(database.Index, new(from), new(to)).Select(static row => row.Value.Member.Number));
                 answered++;
             }
             else
@@ -80,18 +80,15 @@ public sealed class IndexAgreementTests : IDisposable
     });
 
     [Fact]
-    public void A_misordered_index_answers_with_the_right_rows_and_scans_only_the_queried_prefix() => _world.Run(async () =>
+    public void A_misordered_index_refuses_ranges_without_a_scan() => _world.Run(async () =>
     {
         var database = await OpenAsync<Invoice>(new(9), new(10));
         await database.TransactAsync(t => Enumerable.Range(10, 200).ToList().ForEach(key => t.Set(database.Rows, key, new(new(key), Rank: 1))));
-        Assert.Equal(202, database.Index.Range(new(0), new(999)).Count);
+        Assert.Throws<InvalidOperationException>(() => database.Index.Range(new(0), new(999)));
         var before = TextConverter<Invoice>.ReadCount;
         Assert.Throws<InvalidOperationException>(() => database.Index.Range(new(9), new(100)));
         Assert.InRange(TextConverter<Invoice>.ReadCount - before, 1, 10);
-        Assert.Single(database.ByRank.StartingWith(0), static row => row.Key == 0);
-        before = TextConverter<Invoice>.ReadCount;
-        Assert.Equal(2, database.ByRank.Range((0, new(0)), (0, new(99))).Count);
-        Assert.InRange(TextConverter<Invoice>.ReadCount - before, 1, 10);
+        Assert.Equal(2, database.ByRank.StartingWith(0).Count);
     });
 
     [Fact]

@@ -59,7 +59,7 @@ public sealed class PartlyReadRangeTests : IDisposable
         await table.TransactAsync(t =>
         {
             Assert.InRange(appends.Count, 0, 20);
-            appends.Add(table.SetAsync(1000 + appends.Count, 0).AsTask());
+            appends.Add(Outside.Run(() => table.SetAsync(1000 + appends.Count, 0).AsTask()));
             var first = t.Range(0, int.MaxValue).First();
             t.Remove(first.Key);
             return first;

@@ -78,11 +78,11 @@ public sealed class TableRenameTests : IDisposable
     });
 
     [Fact]
-    public void A_misspelled_former_name_is_reported() => _cluster.Nodes.World.Run(async () =>
+    public void A_misspelled_former_name_is_refused() => _cluster.Nodes.World.Run(async () =>
     {
         await (await _cluster.InstallAsync(1, "orders")).PlaceAsync("first");
-        await _cluster.DeployAsync("purchases", new() { FormerName = "order" });
-        Assert.Contains(_cluster[0].Local.Findings.GetFindings(), static finding => finding.Code == "unopened-data");
+        await _cluster.ReplaceAsync(0, "purchases", new() { FormerName = "order" });
+        await _cluster.AssertRefusedAsync(0, "set TableOptions.FormerName to \"orders\"");
     });
 
     [Fact]

@@ -119,7 +119,7 @@ public sealed class TransactionChainTests : IDisposable
             t =>
             {
                 // Only a transaction in a chain sees increments that are not committed yet.
-                if (Increment(t) > table.Find(HotKey)?.Value + 1)
+                if (Increment(t) > Outside.Run(() => table.Find(HotKey)?.Value) + 1)
                     _world.Isolate(_nodes[leader]);
             },
             stop.Token).AsTask();
@@ -144,7 +144,7 @@ public sealed class TransactionChainTests : IDisposable
         {
             t.Set(2, t.TryGetValue(1, out var other) ? other : 0);
             if (Array.Exists(increments, static increment => !increment.IsCompleted))
-                writes.Add(table.SetAsync(1, writes.Count).AsTask());
+                writes.Add(Outside.Run(() => table.SetAsync(1, writes.Count).AsTask()));
             return Increment(t);
         });
         await Task.WhenAll(increments);

@@ -173,7 +173,9 @@ internal sealed class JsonCompatibility
     // Two unrelated changes look like a rename, so the schemas alone prove no mistake.
     private void AddReplacement(JsonPlace lost, JsonPlace added, bool isRename)
     {
-        var fix = isRename ? $"Keep the stored name with [FormerName(\"{lost.Name}\")] or [JsonPropertyName]" : "Restore the earlier structure";
+        var fix = !isRename ? "Restore the earlier structure"
+            : lost.Name.Equals(added.Name, StringComparison.OrdinalIgnoreCase) ? "Use the naming policy of the other release's serializer options, or [JsonPropertyName]"
+            : $"Keep the stored name with [FormerName(\"{lost.Name}\")] or [JsonPropertyName]";
         _changes.Add(new(
             isRename ? JsonChangeKind.Renamed : JsonChangeKind.Moved, $"The other release has {lost.Path}, but this release has {added.Path} instead, which would start empty",
             $"{fix}, {GetOverride(lost)}")

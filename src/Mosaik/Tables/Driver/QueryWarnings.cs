@@ -10,15 +10,11 @@ internal sealed class QueryWarnings(GroupsContext context, StoreId store)
 
     public bool HasWarnedOfPrefix { get; private set; }
 
-    public static string DescribeOrder(string index) =>
+    public InvalidOperationException RefuseOrder(string index) => Refuse(
         $"the index {index} compares the JSON of its members, which differs from their Equals or CompareTo. Index a property of a built-in type, "
-        + "such as the number of an id, or sort and filter the table's rows with LINQ";
+        + "such as the number of an id, or sort and filter the table's rows with LINQ");
 
-    public static string DescribeLocalTime(string place) =>
-        $"{place} converts a local DateTime to UTC, and takes an unspecified DateTime as UTC, whereas C# ignores the kind. Use UTC times or DateTimeOffset "
-        + "in rows and queries";
-
-    public void OnLocalTime(string place) => throw Refuse(DescribeLocalTime(place));
+    public InvalidOperationException RefuseLocalTime(string place) => Refuse(DescribeLocalTime(place));
 
     // This is only a warning, because the table may already have such rows, and they must stay writable.
     public void OnMixedUniqueTimes(string index)
@@ -27,8 +23,6 @@ internal sealed class QueryWarnings(GroupsContext context, StoreId store)
             TablesLog.QueryMayDisagree(context.Logger, store, DescribeLocalTime($"the unique index {index} admits two times that are equal in C#: it"));
     }
 
-    public void OnWrongOrder(string index) => throw Refuse(DescribeOrder(index));
-
     // This is only a warning, because a correct program can ask for "ann", who has no rows, while "anna" has some.
     public void OnPartialString(string index)
     {
@@ -36,5 +30,9 @@ internal sealed class QueryWarnings(GroupsContext context, StoreId store)
         TablesLog.PrefixMatchesWholeString(context.Logger, store, index);
     }
 
-    public InvalidOperationException Refuse(string reason) => new($"The table {store:N} cannot answer this call, because {reason}.");
+    private static string DescribeLocalTime(string place) =>
+        $"{place} converts a local DateTime to UTC, and takes an unspecified DateTime as UTC, whereas C# ignores the kind. Use UTC times or DateTimeOffset "
+        + "in rows and queries";
+
+    private InvalidOperationException Refuse(string reason) => new($"The table {store:N} cannot answer this call, because {reason}.");
 }

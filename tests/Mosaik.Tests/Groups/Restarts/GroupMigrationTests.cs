@@ -205,7 +205,7 @@ public sealed class GroupMigrationTests : IDisposable
     });
 
     [Theory]
-    [InlineData("v0", "not its source"), InlineData("repeatable", "options of the previous release"), InlineData("hosted v0", "another Signature, or other options that are part of its id; declare the source")]
+    [InlineData("v0", "declare the source"), InlineData("repeatable", "options of the previous release"), InlineData("hosted v0", "another Signature, or other options that are part of its id; declare the source")]
     public void A_wrong_source_is_refused_until_it_is_corrected(string wrongSource, string reason) => _stored.Run(async () =>
     {
         var before = wrongSource.StartsWith("hosted", StringComparison.Ordinal) ? "hosted base" : "base";
@@ -228,7 +228,7 @@ public sealed class GroupMigrationTests : IDisposable
         await AssertUnreadyAsync("GroupOptions.Migration", hosts);
         await DeployAsync(hosts, "typed v2", source: "base");
         await AssertUnreadyAsync("another Signature", hosts);
-        await DeployAsync(hosts, "typed v3", source: "base");
+        await DeployAsync(hosts, "typed v3 empty", source: "base"); // the group of the mistake is left behind deliberately
         await AssertSumAsync(10, hosts);
     });
 
