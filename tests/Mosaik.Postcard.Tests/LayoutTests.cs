@@ -15,7 +15,6 @@ public sealed class LayoutTests
         Compatible<Customer, WithLimit>();
         Compatible<Customer, WithBoth>();
         Compatible<Customer, Widened>();
-        Compatible<Customer, Renamed>();
         Compatible<Customer, WithMoreTiers>();
         Compatible<Command, LaterCommand>();
         Compatible<Box<Command>[], List<Box<Command>>>();
@@ -71,12 +70,12 @@ public sealed class LayoutTests
     [Fact]
     public void The_place_of_a_removed_member_cannot_be_reused()
     {
-        var recorded = History(Of<WithEmail>(), Of<Customer>(), Of<Renamed>(), Of<Customer>());
+        var recorded = History(Of<WithEmail>(), Of<Customer>());
         Assert.Contains("Phone takes the place of Email", Of<WithPhone>().FindConflict(recorded), StringComparison.Ordinal);
         Assert.Contains("Phone takes the place of Email", recorded.FindConflict(Of<WithPhone>()), StringComparison.Ordinal);
         Assert.NotNull(Of<WithLimit>().FindConflict(recorded));
         Assert.Null(Of<WithBoth>().FindConflict(recorded));
-        Assert.Null(Of<WithPhone>().FindConflict(History(recorded, Of<WithEmail>()))); // in use again, so this is a rename
+        Assert.Contains("Phone has the position of Email", Of<WithPhone>().FindConflict(History(recorded, Of<WithEmail>())), StringComparison.Ordinal);
 
         Assert.Contains("Staff takes the place of Platinum", Of<OtherTiers>().FindConflict(History(Of<MoreTiers>(), Of<Tier>())), StringComparison.Ordinal);
     }

@@ -77,7 +77,7 @@ public sealed class UniqueIndex<TIndexKey, TKey, TValue> : TableIndex<TIndexKey,
 
         var hasWallClockTime = Array.Exists(values, static value => IndexTypes.GetKind(value.Value) is DateTimeKind.Local or DateTimeKind.Unspecified);
         if ((_localMembers & _unspecifiedMembers) != 0 || (hasWallClockTime
-            && DatabaseState.From(Table.View.Instance.PublishedState).FindIndex(Id) is { } index && LocalTimeCheck.Run(Binding, index.Entries, values, to: null).IsMixed))
+            && DatabaseState.From(Table.View.Instance.PublishedState).FindIndex(Id) is { } index && LocalTimeCheck.IsMixed(Binding, index.Entries, values, to: null)))
         {
             Warnings.OnMixedUniqueTimes(Definition.Name);
         }
