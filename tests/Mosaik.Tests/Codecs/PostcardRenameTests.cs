@@ -46,7 +46,8 @@ public sealed class PostcardRenameTests : IDisposable
         {
             await _stored.StopAsync(host);
             (host.Replicas, host.Disk) = (3, place == "new disk" ? _stored.NewDisk() : host.Disk);
-            await _stored.ReturnAsync(host);
+            await _stored.StartAsync(host);
+            await _stored.DiscoverAllAsync();
             if (place == "table")
             {
                 var table = host.Node.Collections.Database("main", static schema => new Shop<T>(schema)).Customers;

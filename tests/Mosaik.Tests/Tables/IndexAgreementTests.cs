@@ -87,7 +87,7 @@ public sealed class IndexAgreementTests : IDisposable
         Assert.Throws<InvalidOperationException>(() => database.Index.Range(new(0), new(999)));
         var before = TextConverter<Invoice>.ReadCount;
         Assert.Throws<InvalidOperationException>(() => database.Index.Range(new(9), new(100)));
-        Assert.InRange(TextConverter<Invoice>.ReadCount - before, 1, 10);
+        Assert.Equal(before, TextConverter<Invoice>.ReadCount);
         Assert.Equal(2, database.ByRank.StartingWith(0).Count);
     });
 
