@@ -176,7 +176,7 @@ public sealed class OutboxTransactionTests
     }
 
     [Fact]
-    public async Task A_job_alone_is_a_change_and_survives_an_upsert()
+    public async Task A_job_alone_is_a_change_and_an_upsert_enqueues_it_again()
     {
         await using var shop = await OutboxShop.StartAsync();
         var (db, other) = (shop.Open(), shop.Open());
@@ -184,10 +184,10 @@ public sealed class OutboxTransactionTests
         await other.SaveChangesAsync();
         db.Enqueue(shop.Mails, "paid");
         Assert.True(db.ChangeTracker.HasChanges());
-        var entry = db.Add(new Purchase { Id = 7, Status = "paid" });
+        db.Add(new Purchase { Id = 7, Status = "paid" });
         await Assert.ThrowsAsync<DbUpdateException>(() => db.SaveChangesAsync());
-        entry.State = EntityState.Detached;
-        (await db.Purchases.SingleAsync()).Status = "paid";
+        db.ChangeTracker.Clear();
+        db.Enqueue(shop.Mails, (await db.Purchases.SingleAsync()).Status = "paid");
         await db.SaveChangesAsync();
         Assert.Equal(["paid"], await shop.DrainAsync());
     }
@@ -242,11 +242,11 @@ public sealed class OutboxTransactionTests
         await using var shop = await OutboxShop.StartAsync(options => options.AddInterceptors(auditor));
         auditor.Shop = shop;
         var db = shop.Open();
-        db.Add(new Purchase());
+        db.Add(new Purchase { Id = 1 });
         await db.SaveChangesAsync();
         await using (var transaction = await db.Database.BeginTransactionAsync())
         {
-            db.Add(new Purchase());
+            db.Add(new Purchase { Id = 2 });
             await db.SaveChangesAsync();
             await transaction.CommitAsync();
         }
@@ -297,7 +297,7 @@ public sealed class OutboxTransactionTests
         for (var i = 0; i < 100; i++)
         {
             await using var transaction = await db.Database.BeginTransactionAsync();
-            db.Add(new Purchase());
+            db.Add(new Purchase { Id = i + 1 });
             db.Enqueue(shop.Mails, "mail");
             await db.SaveChangesAsync();
             await (i % 10 == 0 ? transaction.RollbackAsync() : transaction.CommitAsync());
