@@ -16,7 +16,7 @@ internal static class Idempotency
     public static WebApplication Build(WebApplicationBuilder builder)
     {
         builder.AddMosaikCluster("payments")
-            .UseReadYourWrites().AddTable<Guid, Receipt>("receipts").AddWorkQueue<Receipt>("transfers");
+            .AddTable<Guid, Receipt>("receipts").AddWorkQueue<Receipt>("transfers");
         var app = builder.Build();
         app.MapPost("/payments", PayAsync);
         return app;

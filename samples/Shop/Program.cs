@@ -8,7 +8,6 @@ var builder = WebApplication.CreateBuilder(args);
 builder.Configuration.AddCommandLine(args, new Dictionary<string, string> { ["--data"] = "Mosaik:DataDirectory" });
 builder.AddMosaikCluster(builder.Environment.ApplicationName)
     .UseFormat(DatumFormat.Json(new JsonSerializerOptions { IncludeFields = true, Converters = { new JsonStringEnumConverter() } }))
-    .UseReadYourWrites()
     .AddDatabase<ShopDatabase>("main")
     .AddStorefront()
     .AddWorkQueue<Shipment>("shipments").AddWorker<Shipper>();

@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Mosaik.AspNetCore;
+using Mosaik.AspNetCore.Reads;
 
 // Web applications already import this namespace.
 #pragma warning disable IDE0130
@@ -54,6 +55,8 @@ public static class MosaikApplicationBuilderExtensions
         ArgumentNullException.ThrowIfNull(endpoints);
         ArgumentException.ThrowIfNullOrEmpty(live);
         ArgumentException.ThrowIfNullOrEmpty(ready);
+        if (endpoints.ServiceProvider.GetService<RequestReadScopes>() is { } scopes)
+            Array.ForEach([live, ready], scopes.AddProbePath);
         var probeGroup = endpoints.MapGroup("").AllowStaleReads();
         probeGroup.MapHealthChecks(live, new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") });
 

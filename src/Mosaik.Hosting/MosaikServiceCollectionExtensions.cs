@@ -78,6 +78,7 @@ public static class MosaikServiceCollectionExtensions
 
         var firstRegistration = (NodeRegistration?)nodeDescriptors.FirstOrDefault()?.KeyedImplementationInstance ?? registration;
         firstRegistration.Nodes.Add(registration); // the first registration lists all nodes of the host
+        ReadYourWritesRegistration.GetOrAdd(services);
 
         // Every node has a ServiceKey for its internal services. Key is the application's key, which only AddKeyedMosaik sets.
         services.AddKeyedSingleton(registration.ServiceKey, registration);

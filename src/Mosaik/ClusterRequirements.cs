@@ -37,7 +37,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
     /// </summary>
     public static IEnumerable<Finding> FindMissingSettings(Network node, string section)
     {
-        if (node.Groups.Context is not { ClusterId: null, Definitions.Anchor: not null } context)
+        if (node.Groups.Context is not { ClusterId: null, Cluster.IsRecorded: false, Definitions.Anchor: not null } context)
             yield break;
         yield return new Finding(
             "cluster-id-missing", FindingLevel.Notice, $"{section}:ClusterId is not set.", "The cluster has been bootstrapped, but the settings do not say so.",

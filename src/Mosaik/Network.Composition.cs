@@ -339,7 +339,6 @@ public sealed partial class Network
         _monitor = new NetworkMonitor(
             Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
         _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold)); // findings are self-diagnosed health problems
-        _ = Local.Findings.Register(Groups.Context.Cluster.GetFindings);
         if (_options.ProductionSection is { } section)
             _ = Local.Findings.Register(() => ClusterRequirements.FindMissingSettings(this, section));
         var reportsHealth = _options.ReportsHealth || _options.PrometheusEndpoint is not null;

@@ -76,10 +76,10 @@ public sealed partial record NetworkOptions
 
     /// <summary>
     /// Whether a node without data waits without a time limit for its configured <see cref="Peers"/> before it bootstraps a group with a
-    /// quorum. Each peer must answer, or its host must report the port as closed. If false (the default), the node waits for 60 seconds, so
-    /// new replicas behind a firewall can create a second, empty cluster.
+    /// quorum, which is the default. Each peer must answer. A closed port counts as an answer only if most of the addresses are running nodes.
+    /// If false, the node waits for only 60 seconds, so new replicas behind a firewall can create a second, empty cluster.
     /// </summary>
-    public bool WaitForPeers { get; init; }
+    public bool WaitForPeers { get; init; } = true;
 
     /// <summary>
     /// The memory that the node's collections, tables, work queues and caches may use: a percentage of the heap limit such as <c>50%</c>, a

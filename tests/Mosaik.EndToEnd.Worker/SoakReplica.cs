@@ -20,7 +20,6 @@ internal static class SoakReplica
     public static async Task RunAsync(HostApplicationBuilder builder)
     {
         builder.AddMosaikCluster("soak")
-            .UseReadYourWritesInWorkers()
             .AddDatabase<Store>("main", static options => options with { WriteTimeout = Patience })
             .AddWorkQueue<string>("mail", static options => options with { WriteTimeout = Patience })
             .AddWorker<Mailer>().ConfigureWorker(static options => options with { Concurrency = 8 });

@@ -111,7 +111,7 @@ public sealed class BroadcastReadTests : ClusterHosts, IAsyncDisposable
         {
             _hosts.Add(await StartAsync("Testing", builder =>
             {
-                AddShop(builder).UseReadYourWritesInWorkers();
+                AddShop(builder);
                 cluster.AddReplica(builder.Services);
             }));
         }

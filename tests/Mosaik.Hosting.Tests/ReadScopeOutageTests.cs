@@ -22,7 +22,7 @@ public sealed class ReadScopeOutageTests : ClusterHosts
         {
             hosts.Add(await StartAsync("Testing", builder =>
             {
-                AddShop(builder).UseReadYourWritesInWorkers().AddWorkQueue<int>("jobs");
+                AddShop(builder).AddWorkQueue<int>("jobs");
                 cluster.AddReplica(builder.Services.AddMosaikLocks());
             }));
         }

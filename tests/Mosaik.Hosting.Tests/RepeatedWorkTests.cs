@@ -58,7 +58,7 @@ public sealed class RepeatedWorkTests : ClusterHosts
         var cluster = new TestCluster { RepeatsWork = true };
         var host = await StartAsync("Testing", builder =>
         {
-            AddShop(builder).UseReadYourWritesInWorkers().AddDatabase<Ledger>("ledger").AddWorkQueue<int>("entries").AddWorker<Bookkeeper>();
+            AddShop(builder).AddDatabase<Ledger>("ledger").AddWorkQueue<int>("entries").AddWorker<Bookkeeper>();
             cluster.AddReplica(builder.Services);
         });
         await cluster.WaitUntilIdleAsync();

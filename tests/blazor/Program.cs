@@ -3,7 +3,7 @@ using Mosaik.Collections;
 
 var builder = WebApplication.CreateBuilder(args);
 var routing = builder.Configuration["Routing"];
-builder.AddMosaikCluster("shop").UseReadYourWrites().AddTable<string, int>("stock");
+builder.AddMosaikCluster("shop").AddTable<string, int>("stock");
 if (routing == "hub")
 {
     builder.Services.AddRazorPages(options => options.RootDirectory = "/");

@@ -1,7 +1,7 @@
 """A real Kubernetes control plane, with stand-ins for the kubelet, the cluster DNS and a zonal disk provisioner.
 
 A pod is a process in its own network, PID and mount namespaces, with a new address for each incarnation. It gets its variables, volumes, user,
-probes, preStop hook, grace periods and restarts. A memory limit becomes the .NET heap limit. Only the first container runs.
+token, probes, preStop hook, grace periods and restarts. A memory limit becomes the .NET heap limit. Only the first container runs.
 Use this module only in private network, mount and PID namespaces (see eng/scenarios/kubernetes). Everything ends with them.
 """
 import base64, contextlib, http.client, itertools, json, os, re, signal, socket, ssl, struct, subprocess, threading, time, traceback
@@ -11,6 +11,7 @@ WORK, GATEWAY = Path(os.environ["WORK"]), "10.77.0.1"
 HANG_SECONDS = int(os.environ.get("MOSAIK_HANG_SECONDS", 400))
 PROBE_SLOWDOWN = 10  # all pods share the cores of one busy machine
 DNS_CACHE_SECONDS = 5
+ACCOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"
 images = {}  # by name, in the format of image.py. Any other image cannot be pulled.
 pods, live_nodes, slices = {}, set(), []
 _token, _local, _numbers = os.urandom(16).hex(), threading.local(), itertools.count(2)
@@ -117,7 +118,7 @@ class Pod:
         self.link, self.address = f"pod{number}", f"10.77.{number // 250}.{number % 250 + 2}"
         self.log = WORK / f"logs/{self.namespace}.{self.name}.{number}.log"
         self.deleted, self.process, self.ready, self.gone, self.restarts, self.stop_seconds = threading.Event(), None, False, False, 0, None
-        self.exit_code, self.frozen_process = None, None
+        self.exit_code, self.frozen_process, self.account = None, None, WORK / f"{self.link}-account"
 
     def run(self):
         link = self.link
@@ -126,6 +127,8 @@ class Pod:
         (WORK / link / "hosts").write_text(f"127.0.0.1 localhost\n{self.address} {self.name}\n")
         (WORK / link / "resolv.conf").write_text(
             f"nameserver {GATEWAY}\nsearch {self.namespace}.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n")
+        if self.spec.get("automountServiceAccountToken", True):
+            self.project_token()
         while not self.deleted.is_set() and self.node in live_nodes:
             if self.container["image"] not in images:
                 self.report("Pending", {"waiting": {"reason": "ImagePullBackOff"}})
@@ -141,6 +144,15 @@ class Pod:
         self.gone, self.ready = True, False
         if self.node in live_nodes:
             api("DELETE", f"{self.api}/pods/{self.name}", {"gracePeriodSeconds": 0, "preconditions": {"uid": self.metadata["uid"]}})
+
+    def project_token(self):
+        """Requests a token of the pod's service account, as the kubelet does. The API server authorizes it with RBAC."""
+        path = f"{self.api}/serviceaccounts/{self.spec['serviceAccountName']}/token"
+        response = until(lambda: self.deleted.is_set() or api("POST", path, {"spec": {"expirationSeconds": 36000}}))
+        if not self.deleted.is_set():
+            self.account.mkdir(mode=0o755)
+            for name, text in {"token": response["status"]["token"], "namespace": self.namespace, "ca.crt": (WORK / "api.crt").read_text()}.items():
+                (self.account / name).write_text(text)
 
     def run_container(self):
         command = self.container.get("command", images[self.container["image"]]["command"]) + self.container.get("args", [])
@@ -219,6 +231,7 @@ class Pod:
         words += "".join(f" --ro-bind {image['root']}{path} {path}" for path in image["copied"])
         for mount in self.container.get("volumeMounts", []):
             words += f" --dir {mount['mountPath']} --bind {self.volume(mount['name'])} {mount['mountPath']}"
+        words += f" --dir {ACCOUNT_PATH} --ro-bind-try {self.account} {ACCOUNT_PATH}"
         words += " --remount-ro /" * self.security.get("readOnlyRootFilesystem", False)
         words += f" setpriv --reuid {user} --regid {user} --groups {self.security.get('fsGroup', user)} env -i"
         return words.split() + [f"{name}={value}" for name, value in self.variables().items()] + command
@@ -240,7 +253,7 @@ class Pod:
             data = (api("GET", f"{self.api}/{kind}/{reference['name']}") or {}).get("data", {})
             return {key: base64.b64decode(value).decode() if kind == "secrets" else value for key, value in data.items()}
 
-        result = dict(DOTNET_ROOT=os.environ["DOTNET_ROOT"], HOME="/", HOSTNAME=self.name, KUBERNETES_SERVICE_HOST=GATEWAY)
+        result = dict(DOTNET_ROOT=os.environ["DOTNET_ROOT"], HOME="/", HOSTNAME=self.name, KUBERNETES_SERVICE_HOST=GATEWAY, KUBERNETES_SERVICE_PORT=21443)
         result |= images[self.container["image"]]["variables"]
         if limit := self.container["resources"].get("limits", {}).get("memory"):
             result["DOTNET_GCHeapHardLimit"] = hex(to_bytes(limit) * 3 // 4)
@@ -324,7 +337,7 @@ def daemon(program, options):
 
 def start():
     sh(f"echo {_token},admin,admin,system:masters >tokens"
-       " && openssl req -x509 -newkey rsa:2048 -nodes -keyout api.key -out api.crt -subj /CN=api -addext subjectAltName=IP:127.0.0.1")
+       f" && openssl req -x509 -newkey rsa:2048 -nodes -keyout api.key -out api.crt -subj /CN=api -addext subjectAltName=IP:127.0.0.1,IP:{GATEWAY}")
     os.environ["KUBECONFIG"] = str(WORK / "config")
     (WORK / "config").write_text(json.dumps({
         "clusters": [{"name": "test", "cluster": {"server": "https://127.0.0.1:21443", "certificate-authority": str(WORK / "api.crt")}}],
@@ -332,10 +345,10 @@ def start():
         "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}], "current-context": "test"}))
     etcd, client = "http://127.0.0.1:21379", "--kubeconfig config --leader-elect=false --secure-port 0"
     daemon("etcd", f"--unsafe-no-fsync --listen-client-urls {etcd} --advertise-client-urls {etcd} --listen-peer-urls http://127.0.0.1:21380")
-    daemon("kube-apiserver", f"--etcd-servers {etcd} --bind-address 127.0.0.1 --advertise-address {GATEWAY} --secure-port 21443 --token-auth-file tokens"
+    daemon("kube-apiserver", f"--etcd-servers {etcd} --bind-address 0.0.0.0 --advertise-address {GATEWAY} --secure-port 21443 --token-auth-file tokens"
            " --tls-cert-file api.crt --tls-private-key-file api.key --service-account-key-file api.key --service-account-signing-key-file api.key"
            " --service-account-issuer test --service-cluster-ip-range 10.78.0.0/24 --enable-admission-plugins PodNodeSelector"
-           " --disable-admission-plugins ServiceAccount")
+           " --disable-admission-plugins ServiceAccount --authorization-mode RBAC")
     assert until(lambda: api("GET", "/api/v1/namespaces/default/services/kubernetes")), "the API server did not start"
     daemon("kube-controller-manager", f"{client} --flex-volume-plugin-dir {WORK}/plugins --node-monitor-grace-period 30s")
     daemon("kube-scheduler", client)

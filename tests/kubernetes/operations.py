@@ -14,19 +14,14 @@ results = []
 
 
 def install(team):
-    """The manual's commands give a monitored cluster with a backup, and end with its cluster id."""
+    """The manual's commands give a monitored cluster with a backup, whose replicas record its cluster id."""
     for zone in "abc":
         team.add_worker(zone, zone)
     team.create_namespace()
     team.deploy()
     team.settle()
     team.start_writing()
-    team.cluster_id = read_cluster_id(team)
-    team.deploy(clusterId=team.cluster_id)
-    team.settle()
-    for pod in team.pods():
-        variables = {variable["name"]: variable.get("value") for variable in pod.container["env"]}
-        require((variables["Mosaik__ClusterId"], variables["MOSAIK_WAIT_FOR_PEERS"]) == (team.cluster_id, "true"), f"{pod.name} could start empty")
+    await_record(team)
     rules = team.get("prometheusrule/shop")["spec"]["groups"][0]["rules"]
     with open("docs/alerts.yaml") as alerts:
         text = alerts.read()
@@ -37,6 +32,25 @@ def install(team):
     for pod in scraped:
         port = next(p["containerPort"] for p in pod.container["ports"] if p["name"] == monitor["podMetricsEndpoints"][0]["port"])
         require(until(lambda: "mosaik_health_level" in request(pod.address, "/metrics", port=port)[1]), f"{pod.name} serves no metrics")
+
+
+def read_record(team):
+    return (kube.api("GET", f"/api/v1/namespaces/{team.name}/configmaps/shop-cluster-id") or {}).get("data", {}).get("clusterId")
+
+
+def await_record(team):
+    """The replicas record the id by themselves, and their token allows nothing else."""
+    team.cluster_id = require(until(lambda: read_record(team)), "the cluster id was not recorded")
+    require(team.cluster_id in read_stored_ids(team), "the recorded id is not the cluster's")
+    account = f"--as system:serviceaccount:{team.name}:default"
+    for action in "create configmap/other", "patch configmap/other", "get secret/shop", "delete configmap/shop-cluster-id":
+        team.run(f"kubectl auth can-i {action} {account}", succeeds=False)
+    read_cluster_id(team)
+    require("ClusterId is not set" not in team.pod(0).exec(["mosaik", "status"])[1], "the status asks for a cluster id")
+
+
+def read_stored_ids(team):
+    return team.pod(0).exec(["cat", "/data/mosaik/cluster"])[1].split()
 
 
 def read_cluster_id(team):
@@ -174,16 +188,54 @@ def restore_by_install(team):
     delete_namespace(team)
     team.deploy(restoreFrom=team.values["backup"])
     team.settle()
-    require(read_cluster_id(team) == team.cluster_id, "the cluster id has changed")
+    expected = team.cluster_id
+    await_record(team)
+    require(expected in read_stored_ids(team), "the cluster id has changed")
 
 
 def restore_by_upgrade(team):
-    """The empty cluster asks for RestoreFrom, which a rolling update gives to only one pod at first."""
-    delete_namespace(team)
+    """The volumes are lost, and the record remains. The pods ask for RestoreFrom, which a rolling update gives to only one pod at first."""
+    uninstall(team)
+    team.run("kubectl delete pvc --all")
     team.deploy("")
     require(until(lambda: ["RestoreFrom" in request(pod.address, "/ready")[1] for pod in team.pods()] == [True] * 3), "the pods do not ask for RestoreFrom")
     team.deploy(restoreFrom=team.values["backup"])
     team.settle()
+
+
+def uninstall(team):
+    stop_all(team, lambda: team.run("helm uninstall shop"))
+
+
+def reinstall(team):
+    """The volumes and the record outlive the release. Applying the rendered chart, as GitOps tools do, changes nothing."""
+    uninstall(team)
+    team.deploy()
+    team.settle()
+    (WORK / f"{team.name}-rendered.yaml").write_text(team.run(f"helm template shop {team.chart} -f {team.name}.yaml"))
+    team.run(f"kubectl apply --server-side --field-manager gitops -f {team.name}-rendered.yaml")
+
+
+def lost_volumes(team):
+    """Without a backup, only the record keeps the pods from starting empty. They name it, and start empty once it has been deleted."""
+    uninstall(team)
+    team.stop_writing()
+    team.run("kubectl delete pvc --all")
+    team.deploy("", backup="", restoreFrom="")
+    def refuse():
+        return ["remove the ConfigMap shop-cluster-id" in request(pod.address, "/ready")[1] for pod in team.pods()] == [True] * 3
+    require(until(refuse), "the pods do not name the record")
+    require(request(team.pod(0).address, "/stock/apple?count=1", "PUT")[0] == 503 and refuse(), "the pods have started empty")
+    require(request(team.pod(0).address, "/live")[0] == 200, "a waiting pod is not live")
+
+    lost_id, team.acknowledged = team.cluster_id, {}
+    team.run("kubectl delete configmap shop-cluster-id")
+    stop_all(team, lambda: team.deploy("", replicas=0))
+    team.deploy(replicas=3)
+    team.settle()
+    team.start_writing()
+    await_record(team)
+    require(team.cluster_id != lost_id, "the new cluster has the id of the lost one")
 
 
 def install_earlier_chart(team):
@@ -211,6 +263,7 @@ def change_release(team, command, is_current):
 def upgrade_chart(team):
     """The team's unchanged values work with today's chart, and the release can be rolled back."""
     change_release(team, f"helm upgrade shop {CHART} -f {team.name}.yaml", is_current=True)
+    await_record(team)
     change_release(team, "helm rollback shop", is_current=False)
 
 
@@ -288,11 +341,11 @@ def placement(team):
         other.run("helm uninstall shop")
 
 
-UNPLANNED = dead_worker, hung_replica, scaling_to_zero, restore_by_install, restore_by_upgrade  # these interrupt the service, so writes may fail
+UNPLANNED = dead_worker, hung_replica, scaling_to_zero, restore_by_install, restore_by_upgrade, reinstall, lost_volumes  # these interrupt the service, so writes may fail
 PLANS = {
-    "releases": [install, upgrade, upgrade_while_down, crashing_release, cli, scaling_to_zero, restore_by_install],
+    "releases": [install, upgrade, upgrade_while_down, crashing_release, cli, scaling_to_zero, restore_by_install, reinstall],
     "workers": [install, placement, drains, scaling, dead_worker, key_rotation, restore_by_upgrade],
-    "charts": [install_earlier_chart, upgrade_chart, added_worker, pod_values, refused_start, hung_replica],
+    "charts": [install_earlier_chart, upgrade_chart, added_worker, pod_values, refused_start, hung_replica, lost_volumes],
 }
 
 
@@ -304,6 +357,7 @@ def work(name, plan):
             if operation != plan[0]:
                 team.start_writing()
             operation(team)
+            require(read_record(team) == team.cluster_id, "the recorded cluster id has changed")
             text = team.check_writes(may_fail=operation in UNPLANNED)
         except Exception:
             team.is_writing = False

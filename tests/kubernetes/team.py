@@ -32,7 +32,7 @@ def create_bucket():
 
 class Team:
     def __init__(self, name):
-        self.name, self.key, self.chart = name, os.urandom(32).hex(), CHART
+        self.name, self.key, self.chart, self.cluster_id = name, os.urandom(32).hex(), CHART, None
         self.acknowledged, self.failures, self.times = {}, collections.Counter(), []
         self.values = dict(image="shop:1", backup=f"s3://backups/{name}?region=us-east-1&endpoint={STORE}", metrics=dict(podMonitor=True, alerts=True))
 

@@ -17,7 +17,8 @@ namespace Mosaik.AspNetCore.Reads;
 /// </summary>
 internal sealed class RequestReadScopes : MatcherPolicy, IEndpointSelectorPolicy, IStartupFilter
 {
-    private const int MaxSegments = 1024, MaxSegmentLength = 64;
+    private const int MaxSegments = 1024, MaxSegmentLength = 64, MaxProbePaths = 32;
+    private const string ProbeName = "Health checks"; // MapHealthChecks marks its endpoints only with this display name
 
     private readonly ConditionalWeakTable<Endpoint, ReadProfile> _endpointProfiles = [];
 
@@ -26,10 +27,18 @@ internal sealed class RequestReadScopes : MatcherPolicy, IEndpointSelectorPolicy
     private readonly ConcurrentDictionary<string, ReadProfile> _segmentProfiles = new(StringComparer.Ordinal);
     private readonly ReadProfile _sharedProfile = new();
     private int _segmentCount;
+    private volatile string[] _probePaths = []; // a lost update is repeated by the next probe
 
     public override int Order => int.MaxValue; // after the policies that reject or replace candidates
 
     public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app => next(app.UseMosaikExceptionHandler().Use(InvokeAsync));
+
+    /// <summary>Lets a health probe pass even the middleware that reads data before routing. An outage must not restart the replicas.</summary>
+    public void AddProbePath(string path)
+    {
+        if (_probePaths is { Length: < MaxProbePaths } paths && !IsProbePath(path))
+            _probePaths = [.. paths, path];
+    }
 
     public bool AppliesToEndpoints(IReadOnlyList<Endpoint> endpoints) => true;
 
@@ -42,17 +51,34 @@ internal sealed class RequestReadScopes : MatcherPolicy, IEndpointSelectorPolicy
             var endpoint = candidates[i].Endpoint;
             if (endpoint.Metadata.GetMetadata<ComponentTypeMetadata>() is not null)
                 RenderedPath.Send(httpContext);
-            var isExempt = endpoint.Metadata.GetMetadata<AllowStaleReadsAttribute>() is not null;
+            var isProbe = endpoint.DisplayName == ProbeName;
+            if (isProbe)
+                AddProbePath(GetFullPath(httpContext.Request));
+            var isExempt = isProbe || endpoint.Metadata.GetMetadata<AllowStaleReadsAttribute>() is not null;
             return scope.PrepareAsync(isExempt ? null : _endpointProfiles.GetValue(endpoint, static _ => new()), httpContext.RequestAborted);
         }
 
         return Task.CompletedTask;
     }
 
+    private static string GetFullPath(HttpRequest request) => request.PathBase.Value + request.Path.Value;
+
+    private bool IsProbePath(ReadOnlySpan<char> path)
+    {
+        foreach (var probePath in _probePaths)
+        {
+            if (path.Trim('/').Equals(probePath.AsSpan().Trim('/'), StringComparison.OrdinalIgnoreCase))
+                return true;
+        }
+
+        return false;
+    }
+
     private async Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
         using var scope = ReadScope.Begin();
-        await scope.PrepareAsync(GetProfile(context.Request.Path.Value), context.RequestAborted).ConfigureAwait(false);
+        var profile = IsProbePath(GetFullPath(context.Request)) ? null : GetProfile(context.Request.Path.Value);
+        await scope.PrepareAsync(profile, context.RequestAborted).ConfigureAwait(false);
         await next(context).ConfigureAwait(false);
     }
 

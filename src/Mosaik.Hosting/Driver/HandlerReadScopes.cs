@@ -3,8 +3,8 @@ using Mosaik.Collections.Driver;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>
-/// Decides which writes the reads of a function's handler must see. With <c>UseReadYourWrites</c>, they see all writes before the call.
-/// Otherwise a leader-only handler sees the writes before its node's election, as a leader-only service does.
+/// Decides which writes the reads of a function's handler must see. With read-your-writes, they see all writes before the call.
+/// If it is turned off, a leader-only handler sees the writes before its node's election, as a leader-only service does.
 /// </summary>
 internal sealed class HandlerReadScopes(IServiceProvider provider, Type handlerType, Func<CancellationToken>? getLeadershipToken)
 {
@@ -29,6 +29,3 @@ internal sealed class HandlerReadScopes(IServiceProvider provider, Type handlerT
 
     private sealed record Leadership(long StartRound, CancellationToken Token);
 }
-
-/// <summary>A service whose presence shows that the application has enabled read-your-writes.</summary>
-internal sealed class ReadYourWritesMarker;

@@ -18,7 +18,7 @@ internal static class HostServices
 
         public ITestCluster? TestCluster => provider.GetService<ITestCluster>();
 
-        public bool UsesReadYourWrites => provider.GetService<ReadYourWritesMarker>() is not null;
+        public bool UsesReadYourWrites => provider.GetService<ReadYourWritesRegistration>()?.IsEnabled == true;
 
         /// <summary>Whether the node gets the defaults of the Development environment, as a test's node does in every environment.</summary>
         public bool IsDevelopment => provider.TestCluster is not null || provider.GetService<IHostEnvironment>()?.IsDevelopment() == true;

@@ -7,6 +7,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Mosaik.Groups;
 using Mosaik.Hosting.Driver.Presets;
+using Mosaik.Hosting.Driver.Records;
 using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -165,7 +166,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             // Record whether the serialization format is only the default of AddMosaikCluster, and not the application's choice.
             var usesDefaultFormat = !baseOptions.IsFormatChosen && options.Format == baseOptions.Format;
             var policy = options.Policy with { IsFormatImplicit = registration.IsCluster && usesDefaultFormat, RegisteredNames = GetStoredNames() };
-            return _configuredOptions = options with { Policy = policy with { UsesReadYourWrites = provider.UsesReadYourWrites } };
+            options = options with { Policy = provider.GetRequiredService<ReadYourWritesRegistration>().ApplyTo(policy) };
+            return _configuredOptions = registration.Key is null ? ClusterRecords.Apply(options, provider.GetService<IConfiguration>()) : options;
         }
     }
 
@@ -186,7 +188,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             Zone = settings.Zone,
             Host = settings.Host,
             ClusterId = settings.ClusterId,
-            WaitForPeers = settings.WaitForPeers ?? (registration.Key is null && ReadWaitForPeersVariable()),
+            WaitForPeers = settings.WaitForPeers,
             Backup = settings.Backup,
             RestoreFrom = settings.RestoreFrom,
             BackupKey = settings.BackupKey,
@@ -223,18 +225,6 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             CongestionControl = settings.CongestionControl ?? options.CongestionControl,
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,
         };
-    }
-
-    private bool ReadWaitForPeersVariable()
-    {
-        try
-        {
-            return provider.GetService<IConfiguration>()?[NodeSettings.WaitForPeersVariable] is { Length: > 0 } text && SwitchText.Parse(text);
-        }
-        catch (FormatException error)
-        {
-            throw new MosaikConfigurationException(NodeSettings.WaitForPeersVariable, $"cannot be read: {error.Message}");
-        }
     }
 
     private NetworkOptions ApplyPresets(string network, NetworkOptions options)

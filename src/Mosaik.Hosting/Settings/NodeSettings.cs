@@ -11,9 +11,6 @@ namespace Mosaik.Hosting.Settings;
 /// <summary>The settings of a node, as read from the configuration. docs/reference/configuration.md is generated from these comments.</summary>
 internal sealed class NodeSettings(SettingsSection section)
 {
-    /// <summary>Sets <c>WaitForPeers</c> from outside the section, where an earlier release would reject it as an unknown key.</summary>
-    public const string WaitForPeersVariable = "MOSAIK_WAIT_FOR_PEERS";
-
     public static readonly string[] Names =
     [
         "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Host", "Format", "Reach", "Mdns", "DhtNodes",
@@ -71,10 +68,10 @@ internal sealed class NodeSettings(SettingsSection section)
     public string? ClusterId { get; } = section.GetValue<string?>(nameof(ClusterId), ReadClusterId, null);
 
     /// <summary>
-    /// <c>true</c> makes a replica without data wait for its silent <c>Peers</c> without a time limit, instead of starting empty after 60 s.
-    /// See docs/operations/deployments.md#waiting-for-peers. Default: for the default node the variable <c>MOSAIK_WAIT_FOR_PEERS</c>, otherwise <c>false</c>.
+    /// <c>false</c> lets a replica without data start empty after 60 s, although some of its <c>Peers</c> have not answered.
+    /// See docs/operations/deployments.md#waiting-for-peers. Default: <c>true</c>.
     /// </summary>
-    public bool? WaitForPeers { get; } = section.GetValue(nameof(WaitForPeers), static text => (bool?)SwitchText.Parse(text), null);
+    public bool WaitForPeers { get; } = section.GetValue(nameof(WaitForPeers), SwitchText.Parse, true);
 
     /// <summary>The URL of the store that receives the continuous backup. See docs/operations/backup.md.</summary>
     public string? Backup { get; } = section.GetValue<string?>(nameof(Backup), SettingText.Read, null);

@@ -21,7 +21,7 @@ internal static partial class SettingsLinter
 
     private static IEnumerable<(string, string)> FindMisspelledKeys(IConfiguration configuration, IConfigurationSection entry)
     {
-        if (entry.Key.Equals(Root, StringComparison.OrdinalIgnoreCase) || entry.Key.Equals(NodeSettings.WaitForPeersVariable, StringComparison.OrdinalIgnoreCase))
+        if (entry.Key.Equals(Root, StringComparison.OrdinalIgnoreCase))
             yield break;
         var normalizedKey = NormalizeKey(entry.Key);
 

@@ -20,7 +20,7 @@ namespace Mosaik.Collections;
 /// reads throw <see cref="CollectionClosedException"/>.
 /// </summary>
 /// <remarks>
-/// In a web request under <c>UseReadYourWrites</c>, synchronous reads are current and need a quorum. Handles are thread-safe. The node leaves
+/// In a host's requests and handlers, synchronous reads of a collection with a quorum are current. Handles are thread-safe. The node leaves
 /// the collection when its last handle is disposed.
 /// </remarks>
 public abstract partial class CollectionReader : IAsyncDisposable, IDisposable

@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
+using Mosaik.Networking;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
@@ -60,4 +62,10 @@ public sealed partial class NetworkCollections
         var wait = messageRound is { } round ? ReadScope.WaitForMessageAsync(barriers, round, cancellationToken) : scope.WaitAsync(barriers, cancellationToken);
         return restart.IsCompleted ? wait : Task.WhenAll(restart, wait);
     }
+
+    private void ThrowIfRequestsLackScopes(StoreId store) => OptionCheck.Require(
+        !_context.Policy.LacksRequestScopes,
+        "MosaikNet.AspNetCore",
+        $"is not referenced by this web application, so a request that reads \"{store:N}\" could miss a write on another replica. Run "
+        + "'dotnet add package MosaikNet.AspNetCore'. If no request reads a table or collection, call UseReadYourWritesInWorkers() on the Mosaik builder instead");
 }

@@ -127,6 +127,8 @@ public sealed partial class NetworkCollections
         LeadershipPreference? writerPreference = mayLead ? options.Preference : null;
         var role = mayLead ? GroupRole.Voter : GroupRole.Learner;
         var usesQuorum = options.Safety.Digest is not null; // only Safety.Available has no digest
+        if (usesQuorum && !options.AllowsEarlyReads)
+            ThrowIfRequestsLackScopes(store);
         var requestedGroupOptions = new GroupOptions(options)
         {
             Role = usesQuorum ? role : null,

@@ -31,7 +31,7 @@ public sealed class ErrorStatusTests
         builder.Services.AddProblemDetails().AddResponseCompression(static options => options.MimeTypes = ["*/*"]);
         if (style == "earlier service")
             builder.Services.AddExceptionHandler<OwnHandler>();
-        builder.AddMosaikCluster("shop").UseReadYourWrites();
+        builder.AddMosaikCluster("shop");
         if (style == "later service")
             builder.Services.AddExceptionHandler<OwnHandler>();
         await using var app = builder.Build();
@@ -72,7 +72,7 @@ public sealed class ErrorStatusTests
         var statuses = Channel.CreateUnbounded<int>();
         var builder = CreateBuilder(HttpProtocols.Http1);
         builder.Logging.AddProvider(log).AddFilter("Microsoft.*Middleware", style == "muted" ? LogLevel.None : LogLevel.Error).AddFilter("Microsoft", LogLevel.Warning);
-        builder.AddMosaikCluster("shop").UseReadYourWrites();
+        builder.AddMosaikCluster("shop");
         builder.Services.AddProblemDetails();
         if (style == "report all")
             builder.Services.AddExceptionHandler(static options => options.SuppressDiagnosticsCallback = static _ => false);
@@ -109,7 +109,7 @@ public sealed class ErrorStatusTests
     public async Task A_gRPC_call_gets_a_status_that_says_whether_to_retry()
     {
         var builder = CreateBuilder(HttpProtocols.Http2);
-        builder.AddMosaikCluster("shop").UseReadYourWrites();
+        builder.AddMosaikCluster("shop");
         builder.Services.AddSingleton<IServiceMethodProvider<Methods>, Methods>().AddGrpc();
         await using var app = builder.Build();
         app.MapGrpcService<Methods>();

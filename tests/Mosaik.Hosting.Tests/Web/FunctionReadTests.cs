@@ -21,7 +21,7 @@ public sealed class FunctionReadTests : IAsyncDisposable
     [Fact]
     public async Task A_handler_sees_the_writes_before_its_call()
     {
-        var functions = await StartAsync(3, static mosaik => mosaik.UseReadYourWrites().AddFunction(Read).AddHandler<Reader>());
+        var functions = await StartAsync(3, static mosaik => mosaik.AddFunction(Read).AddHandler<Reader>());
         for (var count = 1; count <= 3; count++)
         {
             await Stock(0).SetAsync("apple", count);
@@ -32,7 +32,7 @@ public sealed class FunctionReadTests : IAsyncDisposable
     [Fact]
     public async Task A_request_sees_the_writes_of_its_calls()
     {
-        var functions = await StartAsync(3, static mosaik => mosaik.UseReadYourWrites());
+        var functions = await StartAsync(3, static _ => { });
         functions.Serve(Write, async (count, call) =>
         {
             await Stock(0).SetAsync("apple", count, cancellationToken: call.CancellationToken);
@@ -46,7 +46,7 @@ public sealed class FunctionReadTests : IAsyncDisposable
     [Fact]
     public async Task A_leader_only_handler_catches_up_once()
     {
-        var functions = await StartAsync(1, static mosaik => mosaik.AddGroup("leaders").AddFunction(Read).AddHandler<Reader>(leaderOf: "leaders"));
+        var functions = await StartAsync(1, static mosaik => mosaik.UseReadYourWrites(false).AddGroup("leaders").AddFunction(Read).AddHandler<Reader>(leaderOf: "leaders"));
         var caller = functions.Caller(Read, Patient);
         await caller.When.Available();
         var barrier = Stock(0).SharedInstance.ReadBarrier;
@@ -59,7 +59,7 @@ public sealed class FunctionReadTests : IAsyncDisposable
     [Fact]
     public async Task A_missing_handler_is_503_which_is_safe_to_repeat_unless_an_earlier_call_has_run()
     {
-        var functions = await StartAsync(1, static mosaik => mosaik.UseReadYourWrites());
+        var functions = await StartAsync(1, static _ => { });
         functions.Serve(Write, static (count, _) => count);
         using var client = new HttpClient();
         foreach (var writes in (bool[])[false, true])

@@ -108,7 +108,7 @@ public sealed class ReadScopeSourceTests : IAsyncDisposable
     public async Task A_leader_only_service_has_a_scope_from_its_election()
     {
         var builder = Host.CreateEmptyApplicationBuilder(new());
-        builder.AddMosaikCluster("shop").UseReadYourWritesInWorkers().AddTable<string, int>("stock").AddGroup("leaders").AddLeaderOnly<Leader>("leaders");
+        builder.AddMosaikCluster("shop").AddTable<string, int>("stock").AddGroup("leaders").AddLeaderOnly<Leader>("leaders");
         new TestCluster().AddReplica(builder.Services.AddSingleton<Probe>());
         using var host = builder.Build();
         Assert.Equal(1, await host.Services.GetRequiredService<Probe>().AfterAsync(host.StartAsync()).WaitAsync(BusyMachine.Timeout));
@@ -121,7 +121,7 @@ public sealed class ReadScopeSourceTests : IAsyncDisposable
         var services = new ServiceCollection().AddLogging();
         services.AddSignalR(static options => options.AddFilter(new OtherFilter()));
         services.AddRazorComponents().AddInteractiveServerComponents();
-        services.AddMosaik("shop").UseReadYourWrites();
+        services.AddMosaik("shop");
         using var provider = services.BuildServiceProvider();
         var hub = typeof(Circuit).Assembly.GetTypes().Single(static type => type.IsSubclassOf(typeof(Hub)));
         var options = (IOptions<HubOptions>)provider.GetRequiredService(typeof(IOptions<>).MakeGenericType(typeof(HubOptions<>).MakeGenericType(hub)));
@@ -198,7 +198,7 @@ public sealed class ReadScopeSourceTests : IAsyncDisposable
             mosaik.AddWorkQueue<long>("manual");
             if (i == 2)
             {
-                mosaik.UseReadYourWrites().AddFunction(Hosted).AddHandler<Handler>();
+                mosaik.AddFunction(Hosted).AddHandler<Handler>();
                 jobs.AddWorker<Handler>();
                 staleJobs.AddWorker<StaleHandler>();
             }

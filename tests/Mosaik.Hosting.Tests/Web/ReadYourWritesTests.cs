@@ -134,7 +134,7 @@ public sealed class ReadYourWritesTests : IAsyncDisposable
         {
             var builder = WebApplication.CreateEmptyBuilder(new() { EnvironmentName = environment });
             builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
-            builder.AddMosaikCluster("shop").UseReadYourWrites().AddTable<string, int>("stock").AddMap<string, int>("prices").AddDatabase<Depot>("depot");
+            builder.AddMosaikCluster("shop").AddTable<string, int>("stock").AddMap<string, int>("prices").AddDatabase<Depot>("depot");
             builder.Services.AddRouting().AddMvcCore().AddApplicationPart(typeof(StockController).Assembly);
             builder.Services.AddWebEncoders().AddAuthenticationCore(static options => options.AddScheme<SignIn>("table", null));
             _cluster.AddReplica(builder.Services);

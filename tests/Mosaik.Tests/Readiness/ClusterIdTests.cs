@@ -238,7 +238,12 @@ public sealed class ClusterIdTests : IDisposable
         var older = await CreateAsync();
         (_shop.ClusterId, _shop.Rejects) = (null, true);
         _shop.Separate([1, 2, 3], [4, 5, 6]);
-        await _shop.DeployAsync([4, 5, 6], map);
+        for (var pod = 4; pod <= 6; pod++)
+        {
+            await _shop.StartAsync(pod, static options => options with { WaitForPeers = false });
+            _shop.Map(pod, map);
+        }
+
         await _shop.Map(4, map).SetAsync("first", 1);
         await _shop.DelayAsync(2);
         Assert.NotEqual(older, _shop.IdOf(4));

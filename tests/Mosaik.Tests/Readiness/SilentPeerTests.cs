@@ -1,4 +1,5 @@
 using System.Net;
+using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Testing;
@@ -26,7 +27,7 @@ public sealed class SilentPeerTests : IDisposable
         await _shop.DelayAsync(1);
         await _shop.StartAsync(2, options => kind == "id" ? options with { Peers = [$"{_shop[1].Local.Address}"] } : options);
         var stock = _shop.Map(2);
-        await _shop.StayUnreadyAsync(30, 2);
+        await _shop.StayUnreadyAsync(90, 2);
         Assert.Contains($"{named}, where it may exist already", stock.MissingVoters, StringComparison.Ordinal);
 
         _shop.IsDnsDown = false;
@@ -36,10 +37,10 @@ public sealed class SilentPeerTests : IDisposable
     });
 
     [Fact]
-    public void A_peer_that_never_answers_delays_the_first_start_by_a_minute_and_fails_no_call() => _shop.World.Run(async () =>
+    public void Without_WaitForPeers_a_peer_that_never_answers_delays_the_first_start_by_a_minute_and_fails_no_call() => _shop.World.Run(async () =>
     {
         _shop.Separate([1], [2]);
-        await _shop.StartAsync(1, static options => options with { Peers = ["dns:10.1.0.2:7001"] });
+        await _shop.StartAsync(1, static options => options with { Peers = ["dns:10.1.0.2:7001"], WaitForPeers = false });
         var stock = _shop.Map(1);
         var calls = Task.WhenAll(
             stock.SetAsync("apples", 3).AsTask(),
@@ -62,11 +63,58 @@ public sealed class SilentPeerTests : IDisposable
     });
 
     [Theory, InlineData(false), InlineData(true)]
-    public void A_closed_port_does_not_delay_the_first_start(bool isById) => _shop.World.Run(async () =>
+    public void A_closed_port_is_an_answer_once_most_configured_peers_run(bool isById) => _shop.World.Run(async () =>
     {
-        await _shop.StartAsync(1, options => options with { Peers = [isById ? $"{SecretKey.Random(new SimulationRandom(7)).PeerId}@10.1.0.2:7001" : "dns:10.1.0.2:7001"] });
-        await _shop.Map(1).SetAsync("apples", 3);
+        var closed = isById ? $"{SecretKey.Random(new SimulationRandom(7)).PeerId}@10.1.0.9:7001" : "dns:10.1.0.9:7001";
+        await _shop.StartAsync(1, options => options with { Peers = ["dns:10.1.0.1:7001", "dns:10.1.0.2:7001", closed] });
+        var stock = _shop.Map(1);
+        await _shop.StayUnreadyAsync(90, 1);
+        Assert.Matches("behind a firewall at 10.1.0.2:7001, .*10.1.0.9:7001, where the port is closed", stock.MissingVoters);
+
+        await _shop.StartAsync(2);
+        await _shop.UntilReadyAsync(1);
+        await stock.SetAsync("apples", 3);
         Assert.DoesNotContain(_shop.Log.Lines, static line => line.Id == 4351);
+    });
+
+    [Fact]
+    public void A_first_installation_starts_when_its_name_resolves() => _shop.World.Run(async () =>
+    {
+        (_shop.Replicas, _shop.IsDnsDown) = (3, true);
+        await _shop.DeployAsync([1, 2, 3], "stock");
+        await _shop.StayUnreadyAsync(90, 1, 2, 3);
+        _shop.IsDnsDown = false;
+        await _shop.UntilReadyAsync(1, 2, 3);
+        await _shop.Map(1).SetAsync("apples", 3);
+    });
+
+    [Theory, InlineData(1), InlineData(3)]
+    public void Pods_that_start_in_order_form_a_cluster_and_add_a_collection_while_one_is_down(int replicas) => _shop.World.Run(async () =>
+    {
+        (_shop.Replicas, _shop.HasVolumes) = (replicas, true);
+        for (var pod = 1; pod <= 4; pod++)
+        {
+            await _shop.DeployAsync([pod], "stock");
+            await _shop.UntilReadyAsync(pod);
+        }
+
+        await _shop.Map(4).SetAsync("apples", 3);
+        _shop.Separate([1, 2, 3], [4]);
+        Map<string, int>[] added = [_shop.Map(1, "prices"), _shop.Map(2, "prices"), _shop.Map(3, "prices")];
+        await _shop.World.UntilAsync(() => added.All(static map => map.When.Online().IsMet), TimeSpan.FromSeconds(90), "the new map is online");
+    });
+
+    [Fact]
+    public void A_group_in_memory_starts_again_beside_a_stored_cluster_id() => _shop.World.Run(async () =>
+    {
+        _shop.HasVolumes = true;
+        for (var start = 0; start < 2; start++)
+        {
+            await _shop.StartAsync(1);
+            Assert.Equal(start > 0, _shop.IdOf(1) is not null);
+            await _shop[1].Collections.Map<string, int>("sessions", new() { IsStored = false }).SetAsync("alice", 1);
+            await _shop.StopAsync(1);
+        }
     });
 
     [Fact]

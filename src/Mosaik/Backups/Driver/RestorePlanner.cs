@@ -90,7 +90,11 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
     {
         var context = groupBackup.Context;
         if (context.NodeContext.ClusterId is { } configuredId && predecessor?.ClusterIds.Contains(configuredId) == false)
-            throw CreateMismatchException("Mosaik:Backup belongs to another cluster than Mosaik:ClusterId; correct the id, or give this cluster its own destination");
+        {
+            throw CreateMismatchException(
+                $"Mosaik:Backup belongs to another cluster than {context.NodeContext.Cluster.IdSource}; correct the id, or give this cluster its own destination");
+        }
+
         var facts = await RestoreSurvey.ObserveAsync(groupBackup, reader, time, isRunning: false, stopToken).ConfigureAwait(false);
         if (facts.Point is null)
             await _nameSearch.ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);

@@ -89,10 +89,11 @@ internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsCon
     }
 
     /// <summary>
-    /// Whether a scope that started after the given round must wait before it reads. Closed collections are exempt.
+    /// Whether a scope that started after the given round must wait before it reads. Closed collections are exempt, and so are those with
+    /// <see cref="Safety.Available"/>, whose reads must not depend on another node.
     /// </summary>
     public bool MustWait(long startRound) =>
-        Volatile.Read(ref _appliedRound) <= startRound && instance is { HandleCount: > 0, Successor: null };
+        Volatile.Read(ref _appliedRound) <= startRound && instance is { HandleCount: > 0, Successor: null, Options.Safety.Digest: not null };
 
     /// <summary>
     /// Waits on behalf of a <see cref="ReadScope"/>, long enough for a failover. After a failed wait, further waits fail immediately until

@@ -126,6 +126,8 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>Whether the catch-up protocol keeps slices of received messages, so that their buffers cannot be pooled.</summary>
     public bool RetainsSyncMessages { get; set; } = true;
 
+    public bool IsPersisted => NodeContext.Storage is not null && Options.IsStored != false;
+
     /// <summary>Whether the safety mode requires a quorum of voters, so that peers must announce their role and incarnation.</summary>
     public bool RequiresQuorum => Options.Safety.Digest is not null; // only Safety.Available has no digest
 

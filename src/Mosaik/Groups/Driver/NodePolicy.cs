@@ -1,3 +1,4 @@
+using Mosaik.Groups.Driver.Ports;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
@@ -26,6 +27,12 @@ internal sealed record NodePolicy
 
     /// <summary>Whether jobs, function calls and lock holders get read scopes, because the host has enabled read-your-writes.</summary>
     public bool UsesReadYourWrites { get; init; }
+
+    /// <summary>Whether the host serves web requests that should have read scopes, but lacks the package that provides them.</summary>
+    public bool LacksRequestScopes { get; init; }
+
+    /// <summary>Where the deployment keeps its cluster id outside the data directories, or null.</summary>
+    public IClusterRecord? ClusterRecord { get; init; }
 
     /// <summary>Whether a test runs the functions of transactions and updates one additional time, as a conflict does.</summary>
     public bool RepeatsFunctions { get; init; }

@@ -17,28 +17,15 @@ internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataD
     /// <summary>The file name. It is also the key under which a backup records the cluster ids in its <c>group</c> metadata file.</summary>
     public const string Name = "cluster";
 
-    private const string SkippedPeersWord = "skipped-peers"; // follows the ids; earlier releases ignore it like a corrupted id
-
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(30), ShutdownTimeout = TimeSpan.FromSeconds(2);
 
     private readonly Signal _changeSignal = new(context.Scheduler, context.TimeProvider);
     private readonly Signal _stoppedSignal = new(context.Scheduler, context.TimeProvider);
     private volatile string? _pendingText;
     private volatile bool _isStopping;
-    private bool _isStarted, _hasSkippedPeers;
-    private Guid[] _ids = [];
+    private bool _isStarted;
 
-    public bool HasSkippedPeers
-    {
-        get => _hasSkippedPeers;
-        set
-        {
-            _hasSkippedPeers = value;
-            Store(_ids);
-        }
-    }
-
-    /// <summary>Parses whitespace-separated ids. Corrupted ids are skipped, because the node can learn them from its peers again.</summary>
+    /// <summary>Parses whitespace-separated ids. Other words are skipped, because the node can learn a corrupted id from its peers again.</summary>
     public static IEnumerable<Guid> Parse(string? text) =>
         (text ?? "").Split().Select(static word => Guid.TryParseExact(word, "D", out var id) ? id : default(Guid?)).OfType<Guid>();
 
@@ -53,10 +40,9 @@ internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataD
         {
             var storedText = TextFile.ReadText(dataDirectory.Root, Name);
             var restoredGroups = dataDirectory.GroupFiles.Find(static file => file.Cluster is not null);
-            (_ids, _hasSkippedPeers) = ([.. Parse(storedText)], storedText?.Contains(SkippedPeersWord, StringComparison.Ordinal) == true);
             _isStarted = true;
             context.Scheduler.Post(() => WriteChangesAsync(storedText));
-            return [.. _ids, .. restoredGroups.SelectMany(static restoredGroup => Parse(restoredGroup.File.Cluster))];
+            return [.. Parse(storedText), .. restoredGroups.SelectMany(static restoredGroup => Parse(restoredGroup.File.Cluster))];
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -66,8 +52,7 @@ internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataD
 
     public void Store(IEnumerable<Guid> ids)
     {
-        _ids = [.. ids];
-        _pendingText = string.Join(' ', _ids) + (_hasSkippedPeers ? $" {SkippedPeersWord}\n" : "\n");
+        _pendingText = string.Join(' ', ids) + "\n";
         _changeSignal.Set();
     }
 

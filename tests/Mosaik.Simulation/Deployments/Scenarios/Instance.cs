@@ -33,7 +33,7 @@ internal sealed class Instance(ScenarioWorld world, int index)
 
     public string? ClusterId { get; set; }
 
-    public bool WaitsForPeers { get; set; }
+    public bool WaitsForPeers { get; set; } = true;
 
     /// <summary>Whether a blocked link drops the probes of a port. Otherwise the firewall rejects them, so that the port seems closed.</summary>
     public bool HasSilentFirewall { get; set; }

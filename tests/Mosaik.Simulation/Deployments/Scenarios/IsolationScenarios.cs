@@ -1,15 +1,13 @@
-using Mosaik.Diagnostics;
-
 namespace Mosaik.Simulation.Deployments.Scenarios;
 
-/// <summary>The world <c>deployments/isolation</c>: a service without a cluster id adds replicas behind a firewall that drops packets.</summary>
+/// <summary>The world <c>deployments/isolation</c>: a service without a cluster id adds replicas behind a firewall that drops or rejects packets.</summary>
 internal static class IsolationScenarios
 {
-    private const string NoProof = "silence is no proof of a new cluster", Reported = "a skipped peer is reported while it is silent";
+    private const string NoProof = "silence is no proof of a new cluster", Remembers = "no group starts empty with a stored cluster id";
 
     public static IWorld World { get; } = new ScenarioWorldKind(
-        "deployments/isolation", "new replicas behind a partition, with and without WaitForPeers, and a first start with slow or missing replicas",
-        WaitBehindFirewallAsync, SkipSilentPeersAsync, StartSlowlyAsync);
+        "deployments/isolation", "new replicas behind a partition, with and without WaitForPeers, a slow first start, and volumes without their groups",
+        WaitBehindFirewallAsync, SkipSilentPeersAsync, StartSlowlyAsync, LoseGroupsAsync);
 
     private static async Task WaitBehindFirewallAsync(ScenarioWorld world)
     {
@@ -28,25 +26,40 @@ internal static class IsolationScenarios
 
     private static async Task SkipSilentPeersAsync(ScenarioWorld world)
     {
-        var (_, added) = await ScaleOutAsync(world, waitsForPeers: false);
+        var (old, added) = await ScaleOutAsync(world, waitsForPeers: false);
         await world.PassAsync(45);
         await world.ExpectVotersAsync(added);
         await world.PassAsync(world.Random.Pick(1, 100));
-        world.Require(added.Any(ReportsSkippedPeer), Reported, "no replica of the second cluster is degraded");
-
-        await world.StartAsync(added);
-        await world.ExpectVotersAsync(added);
-        world.Require(added.Any(ReportsSkippedPeer), Reported, "a restart has cleared the finding");
 
         // The second history has no writes, so it yields.
         await world.ConnectAsync();
-        await world.EventuallyAsync(() => !added.Any(ReportsSkippedPeer), Reported, "the finding clears");
+        await world.ExpectStateAsync("an empty second cluster yields", "a1", [.. old, .. added]);
+    }
+
+    /// <summary>Every volume loses the directory of the group, and keeps the cluster id.</summary>
+    private static async Task LoseGroupsAsync(ScenarioWorld world)
+    {
+        world.Replicas = world.Random.Pick(1, 3);
+        var all = await world.DeployAsync();
+        await all[0].WriteAsync("a");
+        await world.PassAsync(1);
+        await world.StopAsync(all);
+        foreach (var folder in all.Select(static instance => instance.Folder))
+        {
+            foreach (var name in folder.ListFiles())
+                folder.Delete(name);
+            folder.FlushDirectory();
+        }
+
+        await world.StartAsync(all);
+        await world.PassAsync(70);
+        world.Require(!all.Any(static instance => instance.IsReady || instance.Group.IsOnline), Remembers, "a replica serves an empty state");
     }
 
     /// <summary>A host that has not started is silent. Later, one replica stays away while the others restart.</summary>
     private static async Task StartSlowlyAsync(ScenarioWorld world)
     {
-        Instance[] all = [.. Enumerable.Range(0, 3).Select(_ => world.Create(static instance => instance.WaitsForPeers = instance.HasSilentFirewall = true))];
+        Instance[] all = [.. Enumerable.Range(0, 3).Select(_ => world.Create(static instance => instance.HasSilentFirewall = true))];
         world.Separate(all[..2], all[2..]);
         await world.StartAsync(all[..2]);
         await world.PassAsync(world.Random.Pick(0, 20, 90));
@@ -66,6 +79,7 @@ internal static class IsolationScenarios
     private static async Task<(Instance[] Old, Instance[] Added)> ScaleOutAsync(ScenarioWorld world, bool waitsForPeers)
     {
         world.Replicas = world.Random.Pick(1, 3, 3);
+        var isSilent = world.Random.Pick(true, false);
         var old = await world.DeployAsync(Configure);
         await old[0].WriteAsync("a");
         Instance[] added = [.. old.Select(_ => world.Create(Configure))];
@@ -73,8 +87,6 @@ internal static class IsolationScenarios
         await world.StartAsync(added);
         return (old, added);
 
-        void Configure(Instance instance) => (instance.WaitsForPeers, instance.HasSilentFirewall) = (waitsForPeers, true);
+        void Configure(Instance instance) => (instance.WaitsForPeers, instance.HasSilentFirewall) = (waitsForPeers, isSilent);
     }
-
-    private static bool ReportsSkippedPeer(Instance instance) => instance.Findings.Any(static finding => finding is { Code: "peer-skipped", Level: FindingLevel.Degraded });
 }

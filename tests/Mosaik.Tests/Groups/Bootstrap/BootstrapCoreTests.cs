@@ -16,7 +16,7 @@ public sealed class BootstrapCoreTests
     private static readonly PeerId Local = Peers[1], Smaller = Peers[0], B = Peers[2], C = Peers[3], D = Peers[4];
     private static readonly GroupDefinition Definition = new(GroupId.From("orders"), UniqueId.From("orders"), Safety.Majority(3), "orders");
     private static readonly MemberOrigin NotAllowed = new(AllowsBootstrap: false);
-    private static readonly SilentPeers Silent = new("10.0.0.1:7000", HasTimedOut: false, IsMisconfigured: false);
+    private static readonly ConfiguredPeers Silent = new(new("10.0.0.1:7000"));
     private static readonly AnchorGroup Anchor = new("anchor", IsOnline: true, Voters: [Local, D, Smaller], SyncedVoters: []);
 
     private static readonly ClusterView View = new()
@@ -60,14 +60,14 @@ public sealed class BootstrapCoreTests
         ("a suspended voter", Ready with { IsSuspended = true, Cluster = null }, BootstrapCause.Suspended),
         ("a peer of an unsupported release", With(View with { UnsupportedPeer = "10.0.0.1:7000" }), BootstrapCause.UnsupportedPeer),
         ("no quorum", Available, BootstrapCause.NotNeeded),
-        ("no quorum, outside the cluster", Available with { IsOutsideCluster = true }, BootstrapCause.OutsideCluster),
-        ("no quorum, with a term", Available with { IsOutsideCluster = true, Progress = LocalProgress.Bootstrapped }, BootstrapCause.NotNeeded),
+        ("no quorum, outside the cluster", Available with { ClusterIdSource = "Mosaik:ClusterId" }, BootstrapCause.OutsideCluster),
+        ("no quorum, with a term", Available with { ClusterIdSource = "Mosaik:ClusterId", Progress = LocalProgress.Bootstrapped }, BootstrapCause.NotNeeded),
         ("no quorum, not allowed", Available with { Origin = NotAllowed }, BootstrapCause.NotAllowed),
         ("no quorum, mDNS runs", Available with { Discovery = new() { RunningSearch = "mDNS" } }, BootstrapCause.AwaitsDiscovery),
         ("no quorum, a found peer", Available with { Discovery = new() { UnheardPeers = [B] } }, BootstrapCause.AwaitsDiscovery),
-        ("no quorum, a silent seed", Available with { Discovery = new() { SilentSeeds = Silent.Names } }, BootstrapCause.AwaitsDiscovery),
+        ("no quorum, a silent seed", Available with { Discovery = new() { SilentSeeds = Silent.Census.SilentNames } }, BootstrapCause.AwaitsDiscovery),
         ("no quorum, a silent seed after the limit",
-            Available with { Discovery = new() { SilentSeeds = Silent.Names, Uptime = BootstrapCore.DiscoveryTimeout } }, BootstrapCause.NotNeeded),
+            Available with { Discovery = new() { SilentSeeds = Silent.Census.SilentNames, Uptime = BootstrapCore.DiscoveryTimeout } }, BootstrapCause.NotNeeded),
         ("no quorum, a member connects to an old node",
             Available with { Discovery = new() { ConnectingMembers = [B], Uptime = TimeSpan.FromDays(1) } }, BootstrapCause.AwaitsDiscovery),
         ("no quorum, a member after the limit",
@@ -77,9 +77,9 @@ public sealed class BootstrapCoreTests
         ("it is closed on a disk", With(Adding(View, Announce(D, GroupStateFlags.Stored | GroupStateFlags.Suspended))), BootstrapCause.ExistsElsewhere),
         ("a killed voter had it in memory", With(Adding(View, Announce(D, Running, PeerEntryAge.OlderThanProcess))), BootstrapCause.Allowed),
         ("a killed voter had it in memory, with ClusterId",
-            With(Adding(View, Announce(D, Running, PeerEntryAge.OlderThanProcess)) with { IsClusterIdConfigured = true }), BootstrapCause.ExistsElsewhere),
+            With(Adding(View, Announce(D, Running, PeerEntryAge.OlderThanProcess)) with { HasClusterId = true }), BootstrapCause.ExistsElsewhere),
         ("a variant exists", With(View with { Group = new(GroupId.From("variant"), Safety.Majority(5)) }), BootstrapCause.ExistsElsewhere),
-        ("outside the cluster", Ready with { IsOutsideCluster = true }, BootstrapCause.OutsideCluster),
+        ("outside the cluster", Ready with { ClusterIdSource = "Mosaik:ClusterId" }, BootstrapCause.OutsideCluster),
         ("not allowed", Ready with { Origin = NotAllowed }, BootstrapCause.NotAllowed),
         ("a corrupted journal", Ready with { Origin = new(AllowsBootstrap: true, ReplacesJournal: true) }, BootstrapCause.LostData),
         ("a discarded history", Ready with { Origin = new(AllowsBootstrap: true, AwaitsOtherHistory: true) }, BootstrapCause.LostData),
@@ -97,19 +97,25 @@ public sealed class BootstrapCoreTests
         ("a minority of the anchor", With(View with { Anchor = Anchor }), BootstrapCause.AwaitsAnchorQuorum),
         ("an offline anchor", With(View with { Anchor = Anchor with { IsOnline = false, SyncedVoters = [D] } }), BootstrapCause.AwaitsAnchorQuorum),
         ("a quorum of the anchor replaces the configured peers",
-            With(View with { Anchor = Anchor with { SyncedVoters = [D] }, FindSilentPeers = static _ => Silent }), BootstrapCause.Allowed),
+            With(View with { Anchor = Anchor with { SyncedVoters = [D] }, ObservePeers = static _ => Silent }), BootstrapCause.Allowed),
         ("an anchor without other voters",
-            With(View with { Anchor = Anchor with { Voters = [Local] }, FindSilentPeers = static _ => Silent }), BootstrapCause.AwaitsConfiguredPeers),
-        ("a silent peer", With(View with { FindSilentPeers = static _ => Silent }), BootstrapCause.AwaitsConfiguredPeers),
-        ("a silent peer after the limit", With(View with { FindSilentPeers = static _ => Silent with { HasTimedOut = true } }), BootstrapCause.Allowed),
+            With(View with { Anchor = Anchor with { Voters = [Local] }, ObservePeers = static _ => Silent }), BootstrapCause.AwaitsConfiguredPeers),
+        ("a silent peer", With(View with { ObservePeers = static _ => Silent }), BootstrapCause.AwaitsConfiguredPeers),
+        ("a silent peer after the limit", With(View with { ObservePeers = static _ => Silent with { HasTimedOut = true } }), BootstrapCause.Allowed),
+        ("a silent peer after the limit, without data",
+            With(View with { WaitsForPeers = true, ObservePeers = static _ => Silent with { HasTimedOut = true } }), BootstrapCause.AwaitsConfiguredPeers),
+        ("closed ports at half of the addresses",
+            With(View with { WaitsForPeers = true, ObservePeers = static _ => new(new(null, 3, 3), HasTimedOut: true) }), BootstrapCause.AwaitsConfiguredPeers),
+        ("closed ports at a minority", With(View with { WaitsForPeers = true, ObservePeers = static _ => new(new(null, 3, 2)) }), BootstrapCause.Allowed),
+        ("closed ports, with data", With(View with { ObservePeers = static _ => new(new(null, 1, 3)) }), BootstrapCause.Allowed),
         ("a peer with another key",
-            With(View with { FindSilentPeers = static _ => new(Silent.Names, HasTimedOut: true, IsMisconfigured: true) }), BootstrapCause.AwaitsConfiguredPeers),
+            With(View with { ObservePeers = static _ => new(Silent.Census, HasTimedOut: true, IsMisconfigured: true) }), BootstrapCause.AwaitsConfiguredPeers),
         ("a configured peer that is presumed dead",
-            With(Adding(View, Announce(D, Running, PeerEntryAge.OlderThanProcess)) with { FindSilentPeers = static isDead => isDead(D) ? Silent : null }),
+            With(Adding(View, Announce(D, Running, PeerEntryAge.OlderThanProcess)) with { ObservePeers = static isDead => isDead(D) ? Silent : default }),
             BootstrapCause.AwaitsConfiguredPeers),
         ("many new groups", Ready with { IsAwaitingTurn = true }, BootstrapCause.AwaitsTurn),
         ("a backup", With(Restorable), BootstrapCause.RestoresBackup),
-        ("a backup, where an empty start is forbidden", With(Restorable) with { Origin = NotAllowed, IsOutsideCluster = true }, BootstrapCause.RestoresBackup),
+        ("a backup, where an empty start is forbidden", With(Restorable) with { Origin = NotAllowed, ClusterIdSource = "Mosaik:ClusterId" }, BootstrapCause.RestoresBackup),
         ("an unchecked backup", With(View with { Backup = new(ShouldRestore: false, "checking") }), BootstrapCause.AwaitsBackup),
         ("a migration", With(View with { Backup = BackupLookupResult.Restore with { IsMigration = true } }), BootstrapCause.Migrates),
         ("a backup and a smaller id", With(Restorable with { ConnectedVoters = [Smaller, B, C] }), BootstrapCause.AwaitsBackup),
@@ -123,7 +129,7 @@ public sealed class BootstrapCoreTests
         ("no backup, and a silent peer that was about to restore",
             With(Adding(View, Announce(D, Voter | GroupStateFlags.AwaitsRestore) with { Silence = TimeSpan.FromSeconds(30) })), BootstrapCause.Allowed),
         ("a backup and a leader", With(Restorable) with { HasLeader = true }, BootstrapCause.AwaitsBackup),
-        ("a backup and a silent peer", With(Restorable with { FindSilentPeers = static _ => Silent }), BootstrapCause.AwaitsBackup),
+        ("a backup and a silent peer", With(Restorable with { ObservePeers = static _ => Silent }), BootstrapCause.AwaitsBackup),
         ("a backup and a survivor", With(Restorable with { ConnectedVoterWithData = B }), BootstrapCause.ExistsElsewhere),
         ("a backup and an absent voter", With(Adding(Restorable, Announce(D, Voter, PeerEntryAge.OlderThanProcess))), BootstrapCause.AwaitsBackup),
         ("a backup and a destroyed voter",
@@ -177,9 +183,9 @@ public sealed class BootstrapCoreTests
     {
         Assert.Equal([D, Smaller], BootstrapCore.Decide(With(View with { Anchor = Anchor })).PeersToContact);
         Assert.Equal([D, Smaller], BootstrapCore.Decide(With(Restorable with { Anchor = Anchor })).PeersToContact);
-        Assert.True(BootstrapCore.Decide(With(View with { FindSilentPeers = static _ => Silent })).PostponesTimeouts);
-        var afterLimit = BootstrapCore.Decide(With(View with { FindSilentPeers = static _ => Silent with { HasTimedOut = true } }));
-        Assert.Equal((Silent.Names, false), (afterLimit.IgnoredPeers, afterLimit.PostponesTimeouts));
+        Assert.True(BootstrapCore.Decide(With(View with { ObservePeers = static _ => Silent })).PostponesTimeouts);
+        var afterLimit = BootstrapCore.Decide(With(View with { ObservePeers = static _ => Silent with { HasTimedOut = true } }));
+        Assert.Equal((Silent.Census.SilentNames, false), (afterLimit.IgnoredPeers, afterLimit.PostponesTimeouts));
     }
 
     private static BootstrapFacts With(ClusterView view) => Ready with { Cluster = view };

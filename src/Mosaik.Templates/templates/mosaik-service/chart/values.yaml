@@ -1,7 +1,6 @@
 # The chart reads a Secret that has the name of the release. Create it once, and keep your own values in a file:
 #   kubectl create secret generic RELEASE --from-literal=key=$(openssl rand -hex 32)
 #   helm upgrade --install RELEASE ./chart -f production.yaml --wait
-# After the first installation, add clusterId to that file, and repeat the second command.
 # "key" is the network key, and "previousKey" is the old key during a rotation. Other entries become environment variables,
 # such as AWS_ACCESS_KEY_ID or Mosaik__BackupKey.
 
@@ -11,7 +10,8 @@ imagePullSecrets: []
 
 # The network name. Give each environment its own, and never change it afterwards.
 network: "PROJECT_NAME"
-# The id that "mosaik status" shows after the first installation. With it, replicas that have lost their volumes never start empty.
+# The replicas record their cluster's id in the ConfigMap RELEASE-cluster-id, so that they never start empty after losing their volumes.
+# An id in this value, as "mosaik status" shows it, replaces that ConfigMap. The pods then need no access to the Kubernetes API.
 clusterId: ""
 
 # The number of pods, and how many of them vote. The other pods are standbys.
@@ -24,7 +24,7 @@ quorumHoldSeconds: 600
 backup: ""
 # The backup that a cluster without data restores, usually the value of "backup". Append @TIME to restore an earlier state.
 restoreFrom: ""
-# A service account whose cloud identity may use the backup.
+# A service account whose cloud identity may use the backup. The chart lets this account, or else "default", record the cluster id.
 serviceAccountName: ""
 
 # These four values apply to the replicas and to the CLI's pod.

@@ -14,7 +14,7 @@ namespace Mosaik.Discovery.Driver.Readiness;
 /// A seed is <i>unmatched</i> if it belongs to neither this node nor a peer in the catalog (the list of known peers). The port of an
 /// unmatched seed is probed. If the host reports the port as closed, no node is assumed to run there. Otherwise the seed is
 /// <i>unresponsive</i>: it may still have a running node, because firewalls drop packets silently. A firewall can also make a running node
-/// look absent. The <c>ClusterId</c> option protects against that: with it, a node that cannot reach its cluster never starts empty.
+/// look absent, by rejecting packets. <see cref="TakeCensus"/> therefore reports the closed ports too.
 /// </remarks>
 internal sealed class SeedTracker(DiscoveryDriver discovery)
 {
@@ -88,20 +88,24 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
             _seedsByUnsyncedPeer.Remove(peer);
     }
 
-    /// <summary>Returns a display list of the configured peers that may be running but have not responded, or null if there are none.</summary>
+    /// <summary>Returns which configured peers run, are silent, or have a closed port.</summary>
     /// <param name="isUnconfirmed">Returns true if the caller suspects that a peer is dead although it is in the catalog.</param>
-    public string? DescribeUnresponsivePeers(Func<PeerId, bool> isUnconfirmed)
+    public SeedCensus TakeCensus(Func<PeerId, bool> isUnconfirmed)
     {
         var confirmedPeers = discovery.State.SignedEntries.Values.Select(static p => p.Entry).Where(entry => !isUnconfirmed(entry.Id)).ToList();
         lock (_lock)
         {
             var unresolvedNames = _dnsNames.Where(static n => n.Seeds is null);
-            var descriptions = unresolvedNames.Select(static n => $"dns:{n.EndPoint.Host}:{n.EndPoint.Port}").ToList();
+            var silent = unresolvedNames.Select(static n => $"dns:{n.EndPoint.Host}:{n.EndPoint.Port}").ToList();
 
             // Exclude addresses that lead back to this node, which can happen behind NAT or a load balancer.
-            var remoteSeeds = _dnsNames.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
-            var unmatchedSeeds = ProbeUnmatchedSeeds(remoteSeeds, confirmedPeers);
-            descriptions.AddRange(unmatchedSeeds.Where(IsUnresponsive).Select(static seed => $"{seed.EndPoint}"));
+            var seedsByIsLocal = _dnsNames.SelectMany(static n => n.Seeds ?? []).ToLookup(seed => seed.Peer == discovery.Node.Id);
+            var unmatchedSeeds = ProbeUnmatchedSeeds(seedsByIsLocal[false], confirmedPeers);
+            silent.AddRange(unmatchedSeeds.Where(IsUnresponsive).Select(static seed => $"{seed}"));
+            var closed = unmatchedSeeds.Where(seed => !IsUnresponsive(seed)).Select(static seed => $"{seed}").Distinct().ToList();
+            var runningCount = seedsByIsLocal[false].Except(unmatchedSeeds).DistinctBy(static seed => seed.EndPoint).Count()
+                + (seedsByIsLocal[true].Any() || _dnsNames.Exists(static n => n.IncludesLocalNode) ? 1 : 0)
+                + discovery.Options.BootstrapPeers.DistinctBy(static peer => peer.Id).Count();
 
             // A peer that was configured by id is unresponsive if all its addresses are, or if it has no known address.
             foreach (var peer in _seedsByUnsyncedPeer.Keys.Except(confirmedPeers.Select(static entry => entry.Id)).ToList())
@@ -109,11 +113,14 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
                 var addresses = discovery.Node.GetKnownAddresses(peer).OfType<TransportAddress.Ip>();
                 var seeds = UpdateSeeds(_seedsByUnsyncedPeer[peer], addresses.Select(static ip => new IPEndPoint(ip.Address, ip.Port)));
                 _seedsByUnsyncedPeer[peer] = seeds;
-                if (ProbeUnmatchedSeeds(seeds, confirmedPeers).Count(IsUnresponsive) == seeds.Count)
-                    descriptions.Add($"{peer:S}@{FormatList(seeds)}".TrimEnd('@'));
+                unmatchedSeeds = ProbeUnmatchedSeeds(seeds, confirmedPeers);
+                if (unmatchedSeeds.Count < seeds.Count)
+                    continue; // another node runs at its address
+                (seeds.TrueForAll(IsUnresponsive) ? silent : closed).Add($"{peer:S}@{FormatList(seeds)}".TrimEnd('@'));
+                runningCount--;
             }
 
-            return descriptions.Count == 0 ? null : FormatList(descriptions);
+            return new(silent.Count == 0 ? null : FormatList(silent), runningCount, closed.Count, FormatList(closed));
         }
     }
 

@@ -40,6 +40,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
         var progress = DefinitionDriver.GetProgress(core, context);
         var isVoterOfNewGroup = context.RequiresQuorum && core.CanVote && core.CurrentVoters.Count == 0;
         var isNew = isVoterOfNewGroup || progress == LocalProgress.None; // a running group must not take the cluster's lock in every step
+        var cluster = context.NodeContext.Cluster;
         var facts = new BootstrapFacts
         {
             RequiresQuorum = context.RequiresQuorum,
@@ -49,7 +50,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             HasLeader = core.Leader is not null,
             IsSuspended = context.IsSuspended,
             HoldsDirectory = context.DirectoryLock is { IsHeld: true },
-            IsOutsideCluster = isNew && !context.NodeContext.Cluster.AllowsBootstrap(context.RequiresQuorum),
+            ClusterIdSource = isNew && !cluster.AllowsBootstrap(context.RequiresQuorum, context.IsPersisted) ? cluster.IdSource : null,
             IsAwaitingTurn = Pacer.IsWaiting,
         };
         if (facts.IsNewWithoutQuorum)
@@ -89,7 +90,7 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             Uptime = discovery.Seeds.Uptime,
             Elapsed = context.Now - attempt.StartedAt,
             RunningSearch = discovery.FirstRound.RunningSearch,
-            SilentSeeds = discovery.InitialSync.TimeSinceFirstSync is null ? discovery.Seeds.DescribeUnresponsivePeers(static _ => false) : null,
+            SilentSeeds = discovery.InitialSync.TimeSinceFirstSync is null ? discovery.Seeds.TakeCensus(static _ => false).SilentNames : null,
             UnheardPeers = discovery.FirstRound.GetAwaitedPeers().FindAll(peer => !discovery.State.SignedEntries.ContainsKey(peer)),
             ConnectingMembers = bonds.GetConnectingMembers(),
         };
@@ -117,11 +118,11 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             AreAllMembersConnected = (definitions.Resolution.ConversionSource is not null || context.DirectoryLock is not null) && bonds.AreAllMembersBonded(),
             ConnectedVoterWithData = Array.Find(members, bond => bond.Extension?.Role == GroupRole.Voter && gate?.BelongsToHistory(bond.PeerId) == true)?.PeerId,
             FormerMembers = definitions.Scan?.ConversionSourceMembers ?? [],
-            IsClusterIdConfigured = context.NodeContext.ClusterId is not null,
+            HasClusterId = context.NodeContext.Cluster.HasStartedWithId(context.IsPersisted),
             WaitsForPeers = context.NodeContext.WaitForPeers && !context.NodeContext.Cluster.HasData,
             Backup = backup?.LookUpRestorePoint() ?? context.Migrator?.LookUp(bonds.PublicView) ?? ObserveContainers(),
             Anchor = ObserveAnchor(attempt),
-            FindSilentPeers = FindSilentPeers,
+            ObservePeers = ObservePeers,
             Elapsed = context.Now - attempt.StartedAt,
             RejoinTimeout = context.Options.RejoinTimeout,
             BootstrapDelay = context.Options.Consensus.BootstrapDelay,
@@ -171,13 +172,11 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
         return new AnchorGroup(anchor.Statistics.Name ?? $"{anchor.GroupId:S}", status.IsOnline, voters, attempt.SyncedVoters);
     }
 
-    private SilentPeers? FindSilentPeers(Func<PeerId, bool> isUnconfirmed)
+    private ConfiguredPeers ObservePeers(Func<PeerId, bool> isUnconfirmed)
     {
-        var configuredPeers = context.Discovery.Driver.Seeds;
-        if (configuredPeers.DescribeUnresponsivePeers(isUnconfirmed) is not { } names)
-            return null;
-        var readiness = configuredPeers.GetReadinessContext();
-        return new SilentPeers(names, HasTimedOut: readiness.Uptime >= ReadinessContext.IsolationTimeout, IsMisconfigured: readiness.IsAwaitingFirstSync);
+        var seeds = context.Discovery.Driver.Seeds;
+        var census = seeds.TakeCensus(isUnconfirmed);
+        return new(census, HasTimedOut: seeds.Uptime >= ReadinessContext.IsolationTimeout, IsMisconfigured: seeds.GetReadinessContext().IsAwaitingFirstSync);
     }
 
     private void Execute(Attempt attempt, BootstrapDecision decision)
@@ -196,14 +195,9 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
         {
             attempt.HasWarnedOfIgnoredPeers = true;
             if (context.RequiresQuorum)
-            {
                 DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, peers);
-                context.NodeContext.Cluster.OnPeersSkipped();
-            }
             else
-            {
                 DefinitionsLog.DiscoveryTimedOut(context.Logger, context.GroupId, peers, BootstrapCore.DiscoveryTimeout);
-            }
         }
 
         // The pacer wakes a group that waits for its turn, and such a wait is no reason for a warning. Without a quorum, only the wait for

@@ -14,7 +14,7 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// </summary>
 /// <remarks>
 /// The first leader of a quorum-based group generates the id. Several leaders may do so at once, so a cluster can have several ids. The
-/// operator copies one into the configuration. A node then bootstraps nothing until that id is <i>confirmed</i>: found in its data directory
+/// operator or a <see cref="IClusterRecord"/> copies one into the configuration. A node then bootstraps nothing until that id is <i>confirmed</i>: found in its data directory
 /// or announced by a peer. A replica that cannot reach its cluster therefore never starts empty.
 /// Nodes gossip their cluster ids in the announcement that also describes their groups, which <c>context.Definitions</c> manages.
 /// </remarks>
@@ -22,10 +22,10 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
 {
     private readonly Lock _lock = new();
     private readonly ClusterCore _core = new(context.ClusterId);
+    private readonly ClusterRecorder? _recorder = context.Policy.ClusterRecord is { } record ? new(context, record) : null;
     private IReadOnlyList<Guid> _announcedIds = [];
     private volatile GroupSuspension? _mismatchSuspension;
     private volatile bool _hasDataAndId; // once true, OnGroupOnline has nothing left to record and skips the lock
-    private bool _hasSkippedPeers; // a bootstrap has ignored a silent peer, and the configured peers have not all answered since
     private long _mergedPeersVersion; // the version of the peers' announcements that was last merged
 
     public string Kind => "cluster";
@@ -45,6 +45,17 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     /// </summary>
     public GroupSuspension? MismatchSuspension => _mismatchSuspension;
 
+    /// <summary>Whether the deployment keeps the id outside the data directories, so that the operator need not configure it.</summary>
+    public bool IsRecorded => _recorder is { IsFailing: false } && File is not null;
+
+    /// <summary>Where the id with which the node has started comes from, in words for operators.</summary>
+    public string IdSource => (context.ClusterId, context.Policy.ClusterRecord) switch
+    {
+        (null, _) => "the file \"cluster\" in the data directory",
+        (_, { } record) => $"{record.Description} (Mosaik:ClusterId)",
+        _ => "Mosaik:ClusterId",
+    };
+
     /// <inheritdoc cref="ClusterCore.HasData"/>
     public bool HasData
     {
@@ -55,14 +66,18 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         }
     }
 
-    /// <summary>
-    /// Returns whether this node may bootstrap a group. If a cluster id is configured, it must be confirmed. For a quorum-based group, the node
-    /// must then also hold data of that cluster. Other groups need no data, because they can be merged if they are bootstrapped twice.
-    /// </summary>
-    public bool AllowsBootstrap(bool requiresQuorum)
+    /// <inheritdoc cref="ClusterCore.HasStartedWithId"/>
+    public bool HasStartedWithId(bool isPersisted)
     {
         lock (_lock)
-            return requiresQuorum ? _core.AllowsBootstrap : _core.IsConfirmed;
+            return _core.HasStartedWithId(isPersisted);
+    }
+
+    /// <inheritdoc cref="ClusterCore.AllowsBootstrap"/>
+    public bool AllowsBootstrap(bool requiresQuorum, bool isPersisted)
+    {
+        lock (_lock)
+            return _core.AllowsBootstrap(requiresQuorum, isPersisted);
     }
 
     /// <summary>
@@ -92,8 +107,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
             context.Discovery.Driver.Readiness.Add(this);
         lock (_lock)
         {
-            _core.Restore(File?.Load() ?? [], hasData);
-            _hasSkippedPeers = File?.HasSkippedPeers == true;
+            _core.Start(File?.Load() ?? [], hasData);
             MergeAndAnnounceIds();
 
             // Announce the configured id even before it is confirmed. Otherwise, new replicas of two different clusters could connect to
@@ -119,7 +133,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     {
         lock (_lock)
         {
-            _core.Restore(ids, _core.HasData);
+            _core.Add(ids);
             MergeAndAnnounceIds();
         }
     }
@@ -136,8 +150,12 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     }
 
     /// <summary>Called by each quorum-based group after every iteration of its loop while the group is online.</summary>
-    public void OnGroupOnline(PeerId leader)
+    public void OnGroupOnline(PeerId leader, bool isStored)
     {
+        // A group that is kept in memory must be able to start empty after a full stop.
+        if (isStored && _hasDataAndId)
+            _recorder?.Start();
+
         // Wait until the leader's announcement has arrived, because it contains the leader's cluster ids.
         var isLeader = leader == context.LocalId;
         if (_hasDataAndId || (!isLeader && !context.Discovery.Driver.State.SignedEntries.ContainsKey(leader)))
@@ -152,37 +170,6 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         }
     }
 
-    /// <summary>Records that a group with a quorum may be bootstrapped although a peer has not answered.</summary>
-    public void OnPeersSkipped() => SetSkippedPeers(true);
-
-    /// <summary>Reports the silent peers after a bootstrap without them, until all configured peers have answered at the same time.</summary>
-    /// <remarks>The skipped addresses are not remembered, because a pod that restarts behind the firewall gets another address.</remarks>
-    public IEnumerable<Finding> GetFindings()
-    {
-        lock (_lock)
-        {
-            if (!_hasSkippedPeers)
-                return [];
-        }
-
-        // Other nodes keep gossiping the entry of a peer that has been silent since before this process started.
-        var discovery = context.Discovery.Driver;
-        bool IsOutdated(PeerId peer) => discovery.State.SignedEntries.TryGetValue(peer, out var entry) && entry.Version.Update < discovery.Local.ProcessStartMs;
-        if (discovery.Seeds.DescribeUnresponsivePeers(IsOutdated) is not { } peers)
-        {
-            SetSkippedPeers(false);
-            return [];
-        }
-
-        return
-        [
-            new(
-                "peer-skipped", FindingLevel.Degraded, "Groups were bootstrapped without an answer from a configured peer.", $"There is still no answer from {peers}.",
-                "If that peer has the data, these replicas serve a second, empty cluster, whose writes will conflict.",
-                "Allow UDP between the replicas, or remove the peer from Mosaik:Peers. Set Mosaik:WaitForPeers and Mosaik:ClusterId."),
-        ];
-    }
-
     public ComponentReadiness CheckReadiness(ReadinessContext readinessContext)
     {
         Refresh();
@@ -193,16 +180,8 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
             if (_mismatchSuspension is { } mismatch)
                 return ComponentReadiness.NotReady($"has not been found: {mismatch.Reason}");
             return ComponentReadiness.WaitingForPeers(
-                "has not been found on a peer or in the data directory. Check Mosaik:Peers, the firewall and the volume");
-        }
-    }
-
-    private void SetSkippedPeers(bool hasSkippedPeers)
-    {
-        lock (_lock)
-        {
-            _hasSkippedPeers = hasSkippedPeers;
-            File?.HasSkippedPeers = hasSkippedPeers;
+                "has not been found on a peer or in the data directory. Check Mosaik:Peers, the firewall and the volume. If all data is lost, set "
+                + $"Mosaik:RestoreFrom or, to start empty, remove {IdSource} and restart all replicas");
         }
     }
 
@@ -219,7 +198,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         // Announce and store the ids if they have changed. Log the oldest id, so that the operator can configure it.
         if (!_core.IsConfirmed || _core.Ids.SequenceEqual(_announcedIds))
             return;
-        if (context.ClusterId is null && (_announcedIds.Count == 0 || _announcedIds[0] != _core.Ids[0]))
+        if (context.ClusterId is null && _recorder is null && (_announcedIds.Count == 0 || _announcedIds[0] != _core.Ids[0]))
             DefinitionsLog.ClusterIdKnown(context.Logger, _core.Ids[0]);
         _announcedIds = _core.Ids;
         context.Definitions.AnnounceCluster(_announcedIds, isConfirmed: true, isConfigured: context.ClusterId is not null);
@@ -231,7 +210,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         if (_core.MismatchedId is not { } otherId)
             return null;
         var (source, fix) = _core.Ids.Count > 0 ? ("the data directory belongs", "mount the right volume") : ("the peers belong", "Mosaik:Peers");
-        var cause = $"Mosaik:ClusterId is {context.ClusterId}, but {source} to cluster {otherId}";
+        var cause = $"{IdSource} is {context.ClusterId}, but {source} to cluster {otherId}";
         return new(SuspensionKind.DefinitionConflict, cause, $"correct that setting or {fix}");
     }
 }

@@ -78,7 +78,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         // Tell the node that it has found its cluster. Only a voter may do so: a non-voter may be reading another service's group, which
         // does not prove that this service still has its own data.
         if (context is { RequiresQuorum: true, IsSuspended: false, DirectoryLock: null } && core is { CanVote: true, IsOnline: true, Voters.Count: > 0, Leader: { } leader })
-            context.NodeContext.Cluster.OnGroupOnline(leader);
+            context.NodeContext.Cluster.OnGroupOnline(leader, isStored);
         var hasEntries = !core.LogPosition.Index.IsZero;
         var isBootstrapped = context.RequiresQuorum ? core.Voters.Count > 0 : hasEntries || !core.Term.IsZero;
         var flags = FlagIf(isBootstrapped, GroupStateFlags.Bootstrapped)

@@ -54,7 +54,7 @@ internal static partial class DefinitionsLog
 
     [LoggerMessage(4351, LogLevel.Warning,
         "Group {Group:N}: this node no longer waits for an answer from {Peers}, and may bootstrap the group empty. If the group exists there, " +
-        "the two will conflict. Correct Mosaik:Peers or the firewall, and set Mosaik:WaitForPeers and Mosaik:ClusterId.")]
+        "the two will conflict. Correct Mosaik:Peers or the firewall.")]
     public static partial void BootstrapsWithoutPeers(ILogger logger, GroupId group, string peers);
 
     [LoggerMessage(9470, LogLevel.Warning,
@@ -64,6 +64,11 @@ internal static partial class DefinitionsLog
 
     [LoggerMessage(4352, LogLevel.Warning, "The cluster id cannot be stored in '{Folder}'. This node keeps retrying. Check the disk and its permissions.")]
     public static partial void ClusterIdNotStored(ILogger logger, Exception error, string folder);
+
+    [LoggerMessage(9486, LogLevel.Warning,
+        "The cluster id cannot be written to {Record}, so replicas that lose all their volumes could start empty. This node keeps retrying. " +
+        "Let the service write to that record, or set Mosaik:ClusterId. The cause: {Cause}")]
+    public static partial void ClusterIdNotRecorded(ILogger logger, string record, string cause);
 
     [LoggerMessage(4353, LogLevel.Warning,
         "Peer {Peer:N} belongs to cluster {ClusterId}, which is not the one in Mosaik:ClusterId, so this node shares no group with it. " +

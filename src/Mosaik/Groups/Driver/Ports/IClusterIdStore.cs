@@ -3,9 +3,6 @@ namespace Mosaik.Groups.Driver.Ports;
 /// <summary>Persists the ids of the cluster to which the node's data belongs. The caller serializes its changes.</summary>
 internal interface IClusterIdStore
 {
-    /// <summary>Whether a bootstrap has ignored a peer that may still be silent. <see cref="Load"/> reads it, and it is written in the background.</summary>
-    bool HasSkippedPeers { get; set; }
-
     /// <summary>Reads the stored ids, and starts the background writer. The call blocks.</summary>
     /// <exception cref="StorageException">The directory cannot be read.</exception>
     List<Guid> Load();

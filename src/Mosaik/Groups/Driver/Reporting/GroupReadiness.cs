@@ -168,7 +168,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             Lag = lag,
             OtherReplicas = lag is null ? default : CountOtherReplicas(status.Core.CanVote),
             RequiresQuorum = group.Options.Safety.Digest is not null, // only Safety.Available has no digest
-            IsNew = existsNowhere && group.Options.AllowBootstrap && context.Cluster.AllowsBootstrap(requiresQuorum: true),
+            IsNew = existsNowhere && group.Options.AllowBootstrap && context.Cluster.AllowsBootstrap(requiresQuorum: true, driver.Context.IsPersisted),
             HasSettled = status.HasSettled,
             Failure = driver.Statistics.Failure,
             MissingVotersDescription = UnavailabilityText.Describe(status.Core) is { } description ? description + loadingText : null,

@@ -28,11 +28,6 @@ internal sealed class BootstrapCore
     // Short, because a process that is stopped at a breakpoint never answers.
     private static readonly TimeSpan MachineDiscoveryTimeout = TimeSpan.FromMilliseconds(500);
 
-    private static readonly BootstrapDecision OutsideCluster = new(
-        BootstrapCause.OutsideCluster,
-        "Mosaik:ClusterId is set, and this node has no data of that cluster yet, so it waits for the replicas that do; "
-        + "remove the setting only for the first deployment of a service, or to start empty");
-
     private readonly BootstrapFacts _facts;
     private readonly ClusterView _view;
     private readonly List<DiscoveredGroup> _liveGroups; // the announcements of peers that may still be alive
@@ -57,8 +52,8 @@ internal sealed class BootstrapCore
             return new(facts.IsVoterOfNewGroup ? BootstrapCause.Suspended : BootstrapCause.NotNeeded);
         if (!facts.IsNewWithoutQuorum)
             return new(BootstrapCause.NotNeeded);
-        if (facts.IsOutsideCluster)
-            return OutsideCluster;
+        if (facts.ClusterIdSource is { } source)
+            return RefuseOutsideCluster(source);
         return FindPermanentBan(facts.Origin) is { } ban ? new(ban) : DecideWithoutQuorum(facts.Discovery ?? new());
     }
 
@@ -85,6 +80,11 @@ internal sealed class BootstrapCore
             return new(BootstrapCause.NotNeeded) { IgnoredPeers = members ?? search };
         return new(BootstrapCause.AwaitsDiscovery, $"this node waits for an answer from {awaited}, because it may exist already") { PostponesTimeouts = true };
     }
+
+    private static BootstrapDecision RefuseOutsideCluster(string source) => new(
+        BootstrapCause.OutsideCluster,
+        $"{source} names an existing cluster, and this node has no data of that cluster yet, so it waits for the replicas that do; if all data "
+        + $"is lost, set Mosaik:RestoreFrom. For the first deployment of a service, or to start empty, remove {source} and restart all replicas");
 
     private static string FormatPeers(IReadOnlyList<PeerId> peers) =>
         string.Join(", ", peers.Take(3).Select(static p => p.ToString("N", null))) + (peers.Count > 3 ? " and others" : "");
@@ -120,8 +120,8 @@ internal sealed class BootstrapCore
             return DecideConversion(members);
         if ((FindPendingRestore(members) ?? _view.Backup) is { } backup)
             return DecideRestore(backup, members);
-        if (_facts.IsOutsideCluster)
-            return OutsideCluster;
+        if (_facts.ClusterIdSource is { } source)
+            return RefuseOutsideCluster(source);
         return FindPermanentBan(_facts.Origin) is { } ban ? new(ban) : DecideEmptyStart(members);
     }
 
@@ -210,19 +210,26 @@ internal sealed class BootstrapCore
         // A fixed voter list (Strict), or the quorum of an anchor with other voters, already rules out a second group.
         if (_view.Group.Safety is Safety.StrictProfile || _view.Anchor?.Voters.Any(voter => voter != _view.LocalId) == true)
             return new(BootstrapCause.Allowed);
-        if (_view.FindSilentPeers(IsPresumedDead) is not { } silent)
+        var peers = _view.ObservePeers(IsPresumedDead);
+        if (peers.Census.SilentNames is { } silent)
+        {
+            if (peers is { HasTimedOut: true, IsMisconfigured: false } && !_view.WaitsForPeers)
+                return new(BootstrapCause.Allowed) { IgnoredPeers = silent };
+            return Wait($"this node waits for an answer from {silent}, where it may exist already; restore the connection, or remove that peer from Mosaik:Peers");
+        }
+
+        if (!_view.WaitsForPeers || !peers.Census.LacksMajority)
             return new(BootstrapCause.Allowed);
-        if (silent is { HasTimedOut: true, IsMisconfigured: false } && !_view.WaitsForPeers)
-            return new(BootstrapCause.Allowed) { IgnoredPeers = silent.Names };
-        var waitReason = $"this node waits for an answer from {silent.Names}, where it may exist already; "
-            + "restore the connection, or remove that peer from Mosaik:Peers";
-        return new(BootstrapCause.AwaitsConfiguredPeers, waitReason) { PostponesTimeouts = !silent.HasTimedOut };
+        return Wait($"this node waits until most addresses in Mosaik:Peers run a node, because it may exist behind a firewall at {peers.Census.ClosedNames}, "
+            + "where the port is closed; start the nodes there, allow UDP to them, or remove them from Mosaik:Peers");
+
+        BootstrapDecision Wait(string reason) => new(BootstrapCause.AwaitsConfiguredPeers, reason) { PostponesTimeouts = !peers.HasTimedOut };
     }
 
-    // A killed node remains in the catalog for minutes. Unless a cluster id is configured, a bootstrapped group is therefore ignored if its
+    // A killed node remains in the catalog for minutes. Unless the node has started with a cluster id, a bootstrapped group is therefore ignored if its
     // node kept the group only in memory and was last seen before this process started.
     private bool MayBeAlive(AnnouncedGroup announcement) =>
-        announcement.Group.HasFlags(GroupStateFlags.Stored) || _view.IsClusterIdConfigured || announcement.Age == PeerEntryAge.Current
+        announcement.Group.HasFlags(GroupStateFlags.Stored) || _view.HasClusterId || announcement.Age == PeerEntryAge.Current
         || (announcement.Age == PeerEntryAge.OlderThanProcess && !announcement.Group.HasFlags(GroupStateFlags.Bootstrapped));
 
     private bool IsIgnoredForRestore(AnnouncedGroup announcement) =>
@@ -297,9 +304,9 @@ internal sealed class BootstrapCore
 
     // A peer has data in two cases:
     // - It has the log on disk (Stored), but is not participating (Suspended).
-    // - It votes in a group that has had a leader (Bootstrapped). The log must be on disk here too, unless ClusterId is set.
+    // - It votes in a group that has had a leader (Bootstrapped). The log must be on disk here too, unless the node has a cluster id.
     private bool HasGroupData(DiscoveredGroup s) => s.HasFlags(GroupStateFlags.Stored | GroupStateFlags.Suspended)
-        || (s.HasFlags(GroupStateFlags.Voter | GroupStateFlags.Bootstrapped) && (_view.IsClusterIdConfigured || s.HasFlags(GroupStateFlags.Stored)));
+        || (s.HasFlags(GroupStateFlags.Voter | GroupStateFlags.Bootstrapped) && (_view.HasClusterId || s.HasFlags(GroupStateFlags.Stored)));
 
     // A peer is busy if it may yet find the group's data on its disk, or if it is bootstrapping a variant that takes precedence.
     private string? DescribeBusyPeer()

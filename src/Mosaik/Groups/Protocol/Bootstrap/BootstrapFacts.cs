@@ -23,8 +23,11 @@ internal readonly record struct BootstrapFacts
     /// <summary>Whether the member holds the group's lock in the machine directory.</summary>
     public bool HoldsDirectory { get; init; }
 
-    /// <summary>Whether <c>ClusterId</c> is set, but the node has not found that cluster or, for a group with a quorum, has none of its data.</summary>
-    public bool IsOutsideCluster { get; init; }
+    /// <summary>
+    /// Where the node's cluster id comes from, in words for operators, if the node has not found that cluster or, for a group with a quorum,
+    /// has none of its data. Otherwise null.
+    /// </summary>
+    public string? ClusterIdSource { get; init; }
 
     /// <summary>Whether the node is creating many groups, and other groups campaign first.</summary>
     public bool IsAwaitingTurn { get; init; }

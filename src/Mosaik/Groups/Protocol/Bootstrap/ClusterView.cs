@@ -1,3 +1,4 @@
+using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
 
@@ -35,10 +36,10 @@ internal sealed record ClusterView
     /// <summary>The last known members of the conversion source. They may have a more recent one.</summary>
     public IReadOnlyCollection<PeerId> FormerMembers { get; init; } = [];
 
-    /// <summary>Whether the operator has set <c>ClusterId</c>, which declares that the cluster already exists.</summary>
-    public bool IsClusterIdConfigured { get; init; }
+    /// <summary>Whether the cluster is known to exist, because the node has started with its id in <c>ClusterId</c> or in its directory.</summary>
+    public bool HasClusterId { get; init; }
 
-    /// <summary>Whether <c>WaitForPeers</c> is set and the node has no data of a cluster, so that silent peers are awaited without a time limit.</summary>
+    /// <summary>Whether <c>WaitForPeers</c> is true and the node has no data of a cluster, so that silent peers are awaited without a time limit.</summary>
     public bool WaitsForPeers { get; init; }
 
     /// <summary>Whether to wait for or restore a backup, or null if the group may start empty.</summary>
@@ -57,10 +58,10 @@ internal sealed record ClusterView
     public AnchorGroup? Anchor { get; init; }
 
     /// <summary>
-    /// Reports the configured peers that have not answered. The argument tells which catalog entries do not count as an answer. The question
+    /// Reports which configured peers have answered. The argument tells which catalog entries do not count as an answer. The question
     /// makes the node probe those peers, so the core asks it only when no other rule applies.
     /// </summary>
-    public Func<Func<PeerId, bool>, SilentPeers?> FindSilentPeers { get; init; } = static _ => null;
+    public Func<Func<PeerId, bool>, ConfiguredPeers> ObservePeers { get; init; } = static _ => default;
 
     /// <summary>For how long the member has been a voter without a voter set.</summary>
     public TimeSpan Elapsed { get; init; }
@@ -97,8 +98,8 @@ internal enum PeerEntryAge
 /// <param name="SyncedVoters">The voters with which this node has exchanged catalogs since the new group was opened.</param>
 internal sealed record AnchorGroup(string Name, bool IsOnline, IReadOnlyList<PeerId> Voters, IReadOnlyCollection<PeerId> SyncedVoters);
 
-/// <summary>The configured peers that have not answered.</summary>
-/// <param name="Names">Their addresses, for operators.</param>
-/// <param name="HasTimedOut">Whether the node has run for longer than it normally waits for them.</param>
+/// <summary>The answers of the configured peers.</summary>
+/// <param name="Census">Which of their addresses have answered.</param>
+/// <param name="HasTimedOut">Whether the node has run for longer than it postpones the timeouts of calls for them.</param>
 /// <param name="IsMisconfigured">Whether the node has met no peer, and one has another network key or name.</param>
-internal sealed record SilentPeers(string Names, bool HasTimedOut, bool IsMisconfigured);
+internal readonly record struct ConfiguredPeers(SeedCensus Census, bool HasTimedOut = false, bool IsMisconfigured = false);

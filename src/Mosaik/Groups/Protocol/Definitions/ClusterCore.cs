@@ -18,6 +18,7 @@ internal sealed class ClusterCore(Guid? configuredId)
 
     private Guid? _oldestAnnouncedId; // the oldest id that any peer announces, even a foreign peer
     private bool _hasMetConfiguredMember; // whether a peer with the setting has announced one of this node's ids
+    private bool _hasStoredId; // whether the data directory had an id at the start
 
     /// <summary>The ids of this node's cluster, the oldest first. The list is replaced when it changes.</summary>
     public IReadOnlyList<Guid> Ids { get; private set; } = [];
@@ -30,12 +31,6 @@ internal sealed class ClusterCore(Guid? configuredId)
 
     /// <summary>While the configured id is unconfirmed, the id that the node has instead, or else sees on its peers. Otherwise null.</summary>
     public Guid? MismatchedId => IsConfirmed ? null : OwnOrAnnouncedId;
-
-    /// <summary>
-    /// Whether the node may bootstrap a quorum-based group. If a cluster id is configured, the node must also hold data from that cluster.
-    /// Seeing the id on a peer is not enough, because the only surviving peers may belong to a different service.
-    /// </summary>
-    public bool AllowsBootstrap => configuredId is null || (IsConfirmed && HasData);
 
     private Guid? OwnOrAnnouncedId => Ids.Count > 0 ? Ids[0] : _oldestAnnouncedId;
 
@@ -55,11 +50,24 @@ internal sealed class ClusterCore(Guid? configuredId)
     public bool IsForeign(IReadOnlyList<Guid> ids) =>
         configuredId is { } expectedId && ids.Count > 0 && !ids.Intersect(Ids.DefaultIfEmpty(expectedId)).Any();
 
-    /// <summary>Adds the ids that were read from the data directory or from a restored backup.</summary>
-    public void Restore(IEnumerable<Guid> ids, bool hasData)
+    /// <summary>
+    /// Whether the node has started with a cluster id, which says that the cluster exists. An id in the data directory says nothing about a
+    /// group that is kept in memory, because such a group must start empty after a full stop.
+    /// </summary>
+    public bool HasStartedWithId(bool isPersisted) => configuredId is not null || (_hasStoredId && isPersisted);
+
+    /// <summary>
+    /// Whether the node may bootstrap a group. A configured id must be confirmed. For a quorum-based group, a node that has started with an id
+    /// must also hold data from that cluster. Seeing the id on a peer is not enough, because the only surviving peers may belong to a different
+    /// service. Other groups need no data, because they can be merged if they are bootstrapped twice.
+    /// </summary>
+    public bool AllowsBootstrap(bool requiresQuorum, bool isPersisted) => IsConfirmed && (HasData || !requiresQuorum || !HasStartedWithId(isPersisted));
+
+    /// <summary>Records what the data directory contains.</summary>
+    public void Start(IEnumerable<Guid> ids, bool hasData)
     {
-        HasData = hasData;
         Add(ids);
+        (HasData, _hasStoredId) = (hasData, Ids.Count > 0);
     }
 
     /// <summary>Merges the ids that the peers in the catalog announce.</summary>
@@ -103,7 +111,8 @@ internal sealed class ClusterCore(Guid? configuredId)
             Add([id]);
     }
 
-    private void Add(IEnumerable<Guid> ids)
+    /// <summary>Adds ids of this node's cluster, such as those of a restored backup.</summary>
+    public void Add(IEnumerable<Guid> ids)
     {
         // If there are too many ids, keep the configured id and the oldest others.
         Guid[] merged = [.. Ids.Union(ids).OrderByDescending(id => id == configuredId).ThenBy(static id => id).Take(MaxIds).Order()];

@@ -89,7 +89,7 @@ internal sealed class MemberDialer(GroupsContext context, QueueIdentity identity
             return new(ClientStatus.Offline, "it has left the network");
         if (!context.Cluster.IsPeerAllowed(entry))
             return new(ClientStatus.Mismatch, $"it does not belong to the cluster {context.ClusterId}. Correct Mosaik:ClusterId or Mosaik:Peers");
-        if (!context.Cluster.AllowsBootstrap(requiresQuorum: false)) // whether the configured cluster id is confirmed
+        if (!context.Cluster.AllowsBootstrap(requiresQuorum: false, isPersisted: false)) // whether the configured cluster id is confirmed
             return new(ClientStatus.Offline, $"the cluster {context.ClusterId} has not been found. Check Mosaik:ClusterId and Mosaik:Peers");
         return HasValidTickets(entry.Entry) ? null : new(ClientStatus.Unauthorized, "this node's validators reject its tickets. Give the client the members' Tickets");
     }

@@ -16,6 +16,7 @@ spec:
           annotations: {{ .Values.podAnnotations | default dict | toJson }}
         spec:
           {{- include "pod" . | nindent 10 }}
+          automountServiceAccountToken: false
           restartPolicy: Never
           terminationGracePeriodSeconds: 1
           containers:

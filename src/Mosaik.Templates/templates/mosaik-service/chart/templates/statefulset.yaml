@@ -16,6 +16,7 @@ spec:
       annotations: {{ mergeOverwrite (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9464") (.Values.podAnnotations | default dict) | toJson }}
     spec:
       {{- include "pod" . | nindent 6 }}
+      automountServiceAccountToken: {{ not (include "configuredClusterId" .) }} # to record the cluster id
       terminationGracePeriodSeconds: {{ add .Values.quorumHoldSeconds 45 }} # also the preStop sleep, 30 s for the host, and a margin
       # Both rules are preferences, because a pod cannot move to an empty worker that its volume does not reach.
       # The rule for workers is no spread constraint, because the scheduler ignores all preferred constraints on workers without a zone label.
@@ -39,8 +40,9 @@ spec:
             - { name: Mosaik__DataDirectory, value: /data/mosaik }
             # The value is empty for 0, which also overrides a hold in appsettings.json.
             - { name: Mosaik__QuorumHoldTime, value: "{{ with int .Values.quorumHoldSeconds }}{{ . }}s{{ end }}" }
-            # The setting WaitForPeers, in a form that an image with an older Mosaik ignores instead of rejecting it.
-            - { name: MOSAIK_WAIT_FOR_PEERS, value: "true" }
+            {{- if not (include "configuredClusterId" .) }}
+            - { name: MOSAIK_CLUSTER_RECORD, value: configmap/{{ .Release.Name }}-cluster-id }
+            {{- end }}
             - { name: Mosaik__PrometheusEndpoint, value: "{{ $address }}:9464" }
             - { name: Mosaik__Host, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
             - { name: Mosaik__Zone, valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } } }
