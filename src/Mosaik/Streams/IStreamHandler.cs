@@ -13,6 +13,7 @@ public interface IStreamHandler<T>
     /// <param name="message">The message.</param>
     /// <param name="cancellationToken">
     /// Canceled when the drain timeout of a stopping member expires. The message then goes to another member, even if the method returns.
+    /// Also canceled after <see cref="SharedSubscriptionOptions{T}.Timeout"/>, which fails the attempt.
     /// </param>
     /// <returns>A task that represents the work.</returns>
     Task HandleAsync(StreamMessage<T> message, CancellationToken cancellationToken);

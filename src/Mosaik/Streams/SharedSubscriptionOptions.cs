@@ -28,16 +28,23 @@ public sealed record SharedSubscriptionOptions<T>
     public int Concurrency { get; init; } = 1;
 
     /// <summary>
-    /// The maximum number of attempts for a message whose handler throws. The message is then skipped, and reported to the member's
-    /// <see cref="ConsumerOptions{T}.OnLoss"/> and to the producer's <see cref="ProducerOptions{T}.UndeliveredSink"/>. The default is 5.
+    /// The maximum number of attempts on one member for a message whose handler throws. The message is then given up, and reported to the member's
+    /// <see cref="ConsumerOptions{T}.OnLoss"/> and to the producer's <see cref="ProducerOptions{T}.UndeliveredSink"/>. Zero (the default) gives a
+    /// message up only if it keeps failing while the member succeeds with others, so an outage of any length loses nothing.
     /// </summary>
-    public int MaxAttempts { get; init; } = 5;
+    public int MaxAttempts { get; init; }
 
     /// <summary>
-    /// The delay before the first retry, during which the later messages of the key wait. The delay doubles with each attempt, up to 30 s.
+    /// The delay before the first retry, during which only the later messages of the key wait. The delay doubles with each attempt, up to 30 s.
     /// The default is 200 ms.
     /// </summary>
     public TimeSpan RetryDelay { get; init; } = TimeSpan.FromMilliseconds(200);
+
+    /// <summary>
+    /// The time limit of an attempt, up to 30 days. The handler is then canceled, and the attempt fails as soon as the handler has returned.
+    /// Null (the default) means no limit.
+    /// </summary>
+    public TimeSpan? Timeout { get; init; }
 
     /// <summary>
     /// How long running handlers may continue when the member stops, before they are canceled. Null (the default) means half of the .NET
@@ -59,7 +66,8 @@ public sealed record SharedSubscriptionOptions<T>
         OptionCheck.Require(
             SharingRequest.IsValidName(Name), nameof(Name), $"must have 1 to {SharingRequest.MaxNameBytes} bytes, and no control characters or only spaces");
         OptionCheck.RequireInRange(Concurrency, 1, SharingWire.MaxSlotsPerFrame);
-        OptionCheck.RequireAtLeast(MaxAttempts, 1);
+        OptionCheck.RequireAtLeast(MaxAttempts, 0);
+        OptionCheck.Require(Timeout?.TotalDays is null or (> 0 and <= 30), nameof(Timeout), "must be null, or positive and at most 30 days");
         OptionCheck.Require(RetryDelay >= TimeSpan.Zero && RetryDelay <= MemberCore<T>.MaxRetryDelay, nameof(RetryDelay), "must be between zero and 30 s");
         OptionCheck.Require(DrainTimeout?.TotalDays is null or (>= 0 and <= 1), nameof(DrainTimeout), "must be null, or between zero and one day");
         OptionCheck.RequireNotNull(Consumer);

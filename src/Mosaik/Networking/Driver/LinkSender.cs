@@ -12,8 +12,12 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
 
     private readonly FrameWriter _writer = new();
     private int _isSending;
+    private long _writtenBytes;
 
     internal LinkState State { get; } = state;
+
+    /// <summary>The bytes of all sends that have begun, including their headers.</summary>
+    public long WrittenBytes => Volatile.Read(ref _writtenBytes);
 
     /// <summary>The maximum payload length. Larger payloads are rejected before anything is written.</summary>
     public int MaxPayload { get; set; } = maxPayload;
@@ -44,6 +48,7 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
     public ValueTask SendFramedAsync(ReadOnlyMemory<byte> frames, int frameCount, CancellationToken cancellationToken = default)
     {
         BeginSend();
+        Volatile.Write(ref _writtenBytes, _writtenBytes + frames.Length);
         return WriteFramedAsync(frames, frames.Length - (frameCount * FrameBuffer.HeaderLength), cancellationToken);
     }
 
@@ -110,6 +115,7 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
         try
         {
             var frames = _writer.WrittenMemory;
+            Volatile.Write(ref _writtenBytes, _writtenBytes + frames.Length);
             if (deadline is null || frames.Length <= SliceBytes)
             {
                 await State.Stream.WriteAsync(frames, completeWrites: false, token).ConfigureAwait(false);

@@ -55,7 +55,8 @@ internal sealed partial class ProducerDriver<T>
             refusal = CloseCode.NotAllowed;
         if (refusal is null)
         {
-            var member = new OutgoingMember<T>(this, link, peer.Entry, new SharingRule<T>(request, selector, matcher, _codec));
+            var rule = new SharingRule<T>(request, selector, matcher, _codec) { HidesKeys = _options.AcceptIf is not null || _options.Tickets.Count > 0 };
+            var member = new OutgoingMember<T>(this, link, peer.Entry, rule);
             if (TryAddMember(member, out refusal) is { } subscription)
             {
                 _context.Metrics.OnSubscriptionAccepted(Labels);

@@ -27,6 +27,9 @@ internal sealed class Host(int index, int identity, Network node, NodeProcessor 
     /// <summary>Whether the process has crashed. The oracles ignore whatever its node does afterwards.</summary>
     public bool IsDead { get; set; }
 
+    /// <summary>Whether the handlers take so long that the members keep a backlog.</summary>
+    public bool IsSlow { get; set; }
+
     /// <summary>The sum of the given-up messages in the node's log.</summary>
     public long LoggedLossCount { get; set; }
 

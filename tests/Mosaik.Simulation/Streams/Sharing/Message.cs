@@ -16,6 +16,15 @@ internal sealed class Message(Source source, Reading reading, int subscriptionCo
     /// <summary>The number of times that handlers still throw before they succeed.</summary>
     public int FailuresLeft { get; set; }
 
+    /// <summary>Whether the first attempt waits for its cancellation, in each subscription with a time limit.</summary>
+    public bool Hangs { get; init; }
+
+    /// <summary>Whether the first attempt throws in each subscription.</summary>
+    public bool FailsOnce { get; init; }
+
+    /// <summary>Whether the handlers take no time.</summary>
+    public bool IsInstant { get; init; }
+
     public bool IsAccepted { get; set; }
 
     public bool HasReachedDashboard { get; set; }
@@ -39,6 +48,12 @@ internal sealed class Message(Source source, Reading reading, int subscriptionCo
 
         /// <summary>Whether a member's handler has thrown in all attempts.</summary>
         public bool IsSkipped { get; set; }
+
+        /// <summary>When an attempt first failed for a reason other than an outage.</summary>
+        public TimeSpan? FaultyAt { get; set; }
+
+        /// <summary>The position of the latest attempt among all attempts of the subscription, or zero.</summary>
+        public long LastStart { get; set; }
 
         public int RunningCount { get; set; }
 

@@ -175,6 +175,22 @@ internal sealed partial class SharingWorld
             await AddMemberAsync(member.Subscription, successor);
     }
 
+    /// <summary>The handlers of one subscription lose their dependency, on all members or on one.</summary>
+    private void BeginOutage()
+    {
+        var subscription = Random.Pick(Subscriptions);
+        var (victim, duration) = (Random.OneIn(2) ? Random.Pick(subscription.Members) : null, Random.Milliseconds(500, Random.Pick(5000, 50_000)));
+        Record(victim?.Host.Index ?? 0, $"outage of {subscription.Name}", (long)duration.TotalMilliseconds);
+        Faults.Count(FaultKind.Withdrawal);
+        _isUnchanged = false;
+        subscription.Outage = member => victim is null || member == victim;
+        _background.Add(Spawn("an outage", async () =>
+        {
+            await DelayAsync(duration);
+            subscription.Outage = null;
+        }));
+    }
+
     private async Task InjectFaultAsync()
     {
         var victims = RunningHosts.FindAll(host => GetMembers(host).Count > 0 || LiveSources.Exists(source => source.Host == host));
@@ -198,16 +214,26 @@ internal sealed partial class SharingWorld
         var (blocksOutgoing, blocksIncoming) = kind != FaultKind.OneWay ? (true, true) : Random.Pick((true, false), (false, true));
         List<(IPAddress From, IPAddress To)> links =
             [.. peers.Where(_ => blocksOutgoing).Select(peer => (victim.Address, peer)), .. peers.Where(_ => blocksIncoming).Select(peer => (peer, victim.Address))];
-        _background.Add(Spawn("a fault", () => DisturbAsync(victim, links, pauses: kind is FaultKind.Pause or FaultKind.SlowReader, duration)));
+        var pauses = kind is FaultKind.Pause or FaultKind.SlowReader;
+        var hasBacklog = !pauses && !Random.OneIn(3);
+        _background.Add(Spawn("a fault", () => DisturbAsync(victim, links, pauses, hasBacklog, duration)));
     }
 
-    private async Task DisturbAsync(Host victim, List<(IPAddress From, IPAddress To)> links, bool pauses, TimeSpan duration)
+    private async Task DisturbAsync(Host victim, List<(IPAddress From, IPAddress To)> links, bool pauses, bool hasBacklog, TimeSpan duration)
     {
+        // A member with a backlog is removed during the fault, which also loses the close code that would tell it so.
+        if (hasBacklog)
+        {
+            victim.IsSlow = true;
+            await DelayAsync(TimeSpan.FromSeconds(1));
+        }
+
         links.ForEach(link => Transports.Links.Block(link.From, link.To));
         if (pauses)
             victim.Processor.Pause();
         await DelayAsync(duration);
         Record(victim.Index, "recovers");
+        victim.IsSlow = false;
         links.ForEach(link => Transports.Links.Unblock(link.From, link.To));
         if (pauses)
             victim.Processor.Resume();

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Mosaik.Discovery;
+using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Deployments;
 using Mosaik.Simulation.Groups;
@@ -41,7 +42,7 @@ internal sealed partial class SharingWorld(ulong seed, RunOptions options) : Nod
 
     public override void OnError(string node, string message, Exception? exception)
     {
-        if (exception is not Member.HandlerException)
+        if ((exception is MosaikTimeoutException ? exception.InnerException : exception) is not Member.HandlerException)
             base.OnError(node, message, exception);
     }
 
@@ -74,6 +75,8 @@ internal sealed partial class SharingWorld(ulong seed, RunOptions options) : Nod
         {
             IsLoaded = true;
             await DelayAsync(Random.Milliseconds(300, 1000));
+            if (HasThrowingHandlers && Random.OneIn(2))
+                BeginOutage();
             for (var count = 1 + Random.NextBelow(4); count > 0; count--)
             {
                 await (hasFaults && Random.OneIn(2) ? InjectFaultAsync() : ChangeAsync());
@@ -100,7 +103,7 @@ internal sealed partial class SharingWorld(ulong seed, RunOptions options) : Nod
                 Sources[reading.Source].OnDashboardRead(reading.Number);
         });
         for (var count = Random.Pick(1, 2); count > 0; count--)
-            Subscriptions.Add(new Subscription(this, Subscriptions.Count, PickRule(), queueSize: Random.Pick(1, 4, 1024)));
+            Subscriptions.Add(PickSubscription());
         for (var count = Random.Pick(2, 3); count > 0; count--)
             await AddSourceAsync();
         foreach (var subscription in Subscriptions)
@@ -108,6 +111,18 @@ internal sealed partial class SharingWorld(ulong seed, RunOptions options) : Nod
             for (var count = Random.Pick(1, 2, 3); count > 0; count--)
                 await AddMemberAsync(subscription);
         }
+    }
+
+    private Subscription PickSubscription()
+    {
+        var (maxAttempts, retriesSlowly) = (Random.Pick(0, 0, Member.MaxAttempts), Random.OneIn(3));
+        return new Subscription(this, Subscriptions.Count, PickRule(), queueSize: Random.Pick(1, 4, 1024))
+        {
+            MaxAttempts = maxAttempts,
+            RetryDelay = TimeSpan.FromMilliseconds(retriesSlowly && maxAttempts == 0 ? 1500 : 30),
+            Timeout = HasThrowingHandlers && Random.OneIn(2) ? TimeSpan.FromSeconds(4) : null,
+            PoisonDevice = HasThrowingHandlers && maxAttempts == 0 && !retriesSlowly && Random.OneIn(2) ? 7 : null,
+        };
     }
 
     private Rule PickRule() => new(Random.Pick(nameof(Reading.Device), nameof(Reading.Device), nameof(Reading.Site), null), IsFiltered: Random.OneIn(4));
@@ -151,6 +166,8 @@ internal sealed partial class SharingWorld(ulong seed, RunOptions options) : Nod
         await DelayAsync(interval);
         if (_allMembers.Find(static member => !member.Host.IsDead && member.UnreportedSkipCount != 0) is { } silent)
             Fail("SS-7", $"{silent} has not called OnLoss once for each message that it has skipped");
+        if (HasThrowingHandlers)
+            await DelayAsync(TimeSpan.FromSeconds(30)); // the longest time for which a failing member returns its keys
         sources.ForEach(static source => source.CheckDashboard());
         Subscriptions.ForEach(static subscription => subscription.OnSettled());
         IsCalm = true;
@@ -160,6 +177,8 @@ internal sealed partial class SharingWorld(ulong seed, RunOptions options) : Nod
         await ExpectAsync(probes, 60, "SS-4", "a message for each key is finished");
         List<List<Message>> messages = [.. await probes];
         Subscriptions.ForEach(subscription => subscription.CheckPlacement(messages));
+        if (HasThrowingHandlers)
+            await ExpectAsync(sources[0].ProbeRetryAsync(), 60, "SS-4", "a retried message is finished");
         _isUnchanged = true;
     }
 

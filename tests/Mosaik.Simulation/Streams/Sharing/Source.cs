@@ -93,6 +93,27 @@ internal sealed class Source
         return probe;
     }
 
+    /// <summary>Checks that a message which waits for its retry delays no message of another key.</summary>
+    public async Task ProbeRetryAsync()
+    {
+        List<Message> probe = [];
+        for (var device = 0; device < 4; device++)
+        {
+            var reading = new Reading(_index, Messages.Count, device, $"site {device}", IsAlarm: true);
+            probe.Add(new Message(this, reading, _world.Subscriptions.Count) { FailsOnce = device == 0, IsInstant = true });
+            await WriteAsync(probe[^1]);
+        }
+
+        await Host.DelayAsync(TimeSpan.FromSeconds(1));
+        foreach (var subscription in _world.Subscriptions.Where(static subscription => subscription.QueueSize >= 4))
+        {
+            if (probe.Skip(1).FirstOrDefault(message => !message.IsOverIn(subscription)) is { } delayed)
+                _world.Fail("SS-9", $"{delayed} waits in {subscription.Name} for the retry of another key");
+        }
+
+        await FlushAsync();
+    }
+
     public void OnDashboardRead(int number)
     {
         if (number <= DashboardNumber)
@@ -140,6 +161,7 @@ internal sealed class Source
         _world.Subscriptions.Count)
     {
         IsPoison = _world.HasThrowingHandlers && _random.OneIn(60),
+        Hangs = _world.HasThrowingHandlers && _random.OneIn(150),
         FailuresLeft = _world.HasThrowingHandlers && _random.OneIn(25) ? 1 + _random.NextBelow(Member.MaxAttempts - 1) : 0,
     };
 
@@ -154,7 +176,9 @@ internal sealed class Source
         MarkOptional(message); // a rolling update may have begun while the write waited
         foreach (var subscription in _world.Subscriptions)
         {
-            var (count, limit) = (Unfinished.Count(other => !other.IsOverIn(subscription)), _bufferSize * (SkipsLagging ? 2 : 1) * subscription.RecentMemberCount);
+            // A member whose messages fail has a reserve of one more buffer.
+            var buffers = SkipsLagging || _world.HasThrowingHandlers ? 2 : 1;
+            var (count, limit) = (Unfinished.Count(other => !other.IsOverIn(subscription)), _bufferSize * buffers * subscription.RecentMemberCount);
             if (count > limit && !Host.IsDead)
                 _world.Fail("SS-5", $"{this} holds {count} messages for {subscription.Name}, but its buffers have room for {limit}");
         }

@@ -8,8 +8,22 @@ internal sealed class Subscription(SharingWorld world, int index, Rule firstRule
     private readonly Dictionary<(Host Host, Source Source, Rule Rule, string Key), (int Number, long Generation)> _previous = [];
     private readonly Dictionary<(Source Source, Rule Rule, string Key), Host> _latestHosts = [];
     private (Rule? Rule, HashSet<PeerId> Members, Dictionary<string, PeerId> Owners) _placement = (null, [], []);
+    private long _startCount;
 
     public int Index => index;
+
+    /// <summary>The members' limit of attempts, or zero for the default rule.</summary>
+    public required int MaxAttempts { get; init; }
+
+    public required TimeSpan RetryDelay { get; init; }
+
+    public required TimeSpan? Timeout { get; init; }
+
+    /// <summary>A device whose messages always fail, if any.</summary>
+    public int? PoisonDevice { get; init; }
+
+    /// <summary>Says for which members the handlers' dependency is down, or is null outside an outage.</summary>
+    public Predicate<Member>? Outage { get; set; }
 
     public string Name { get; } = index == 0 ? "alerts" : "archive";
 
@@ -30,11 +44,17 @@ internal sealed class Subscription(SharingWorld world, int index, Rule firstRule
     /// <summary>Called when all producers serve exactly the current members.</summary>
     public void OnSettled()
     {
+        if (Rules.Distinct().Count() == 1)
+            world.Sources.FindAll(static source => source.IsLive).ForEach(CheckLastRuns);
+        foreach (var message in world.Sources.SelectMany(static source => source.Messages))
+            message.Copies[index].LastStart = 0;
         if (!world.IsCalm)
             _latestHosts.Clear(); // the last to start a key may have been a member that was cut off
         Rules.RemoveRange(0, Rules.Count - 1);
         (RecentMemberCount, WasVacant) = (Members.Count, false);
     }
+
+    public void OnAttempt(Message message) => message.Copies[index].LastStart = ++_startCount;
 
     /// <summary>Checks that a member may start a message now.</summary>
     public void CheckStart(Member member, Message message, long generation)
@@ -84,6 +104,17 @@ internal sealed class Subscription(SharingWorld world, int index, Rule firstRule
         _placement = (rule, members, owners);
     }
 
+    /// <summary>Checks that a handler which stores each message has left the newest one of each key, whatever was repeated.</summary>
+    private void CheckLastRuns(Source source)
+    {
+        var handled = source.Messages.Where(message => message.ReportCount == 0 && message.Copies[index].LastStart > 0);
+        foreach (var messages in handled.GroupBy(message => Rules[0].KeyOf(message.Reading)).Where(static messages => messages.Key is not null))
+        {
+            foreach (var (older, newer) in messages.Zip(messages.Skip(1)).Where(pair => pair.First.Copies[index].LastStart > pair.Second.Copies[index].LastStart))
+                world.Fail("SS-10", $"{Name} has last started {older} after {newer}");
+        }
+    }
+
     // The previous generation belongs to the process, because an application's state can outlive a member.
     private void CheckGeneration(Member member, Message message, string key, long generation)
     {
@@ -93,7 +124,7 @@ internal sealed class Subscription(SharingWorld world, int index, Rule firstRule
             if (number <= previous.Number)
                 world.Fail("SS-3", $"{member} starts {message} after message {previous.Number}, in the same generation");
 
-            // After a fault, a member that was cut off may still work through its queue, which no producer can prevent.
+            // After a fault, the last to start the key may have been a member that was cut off, and whose generation its producer could not change.
             if (world.IsCalm && _latestHosts.TryGetValue((source, rule, key), out var latest) && latest != host)
                 world.Fail("SS-6", $"{member} gets {message} in an unchanged generation, although {latest} has had {key} meanwhile");
             for (var between = previous.Number + 1; between < number; between++)

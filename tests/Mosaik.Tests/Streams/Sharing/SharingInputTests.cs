@@ -58,7 +58,8 @@ public sealed class SharingInputTests : IDisposable
         (SharedSubscriptionOptions<Reading> Options, string Property)[] cases =
         [
             (valid with { Name = "" }, "Name"), (valid with { Name = "a\nb" }, "Name"), (valid with { Name = new string('é', 65) }, "Name"),
-            (valid with { Concurrency = 0 }, "Concurrency"), (valid with { MaxAttempts = 0 }, "MaxAttempts"),
+            (valid with { Concurrency = 0 }, "Concurrency"), (valid with { MaxAttempts = -1 }, "MaxAttempts"),
+            (valid with { Timeout = TimeSpan.Zero }, "Timeout"),
             (valid with { Key = static r => r.Device % 4 }, "Key"), (valid with { Key = static r => new { r.Device, r.Number } }, "Key"),
             (valid with { Consumer = new() { MaxProducers = 1 } }, "MaxProducers"),
             (valid with { Consumer = new() { QueueFullMode = QueueFullMode.DropOldest } }, "QueueFullMode"),
@@ -109,6 +110,7 @@ public sealed class SharingInputTests : IDisposable
 
     [Theory]
     [InlineData("0009000000"), InlineData("000000000000000000"), InlineData("0109000000"), InlineData("0200000000"), InlineData("000000"), InlineData("oversized")]
+    [InlineData("020400000001000000"), InlineData("020000000000000000"), InlineData("0309000000"), InlineData("0409000000"), InlineData("0500000000"), InlineData("06")]
     public void A_malformed_acknowledgement_closes_only_that_link(string frame) => _world.Run(async () =>
     {
         var (node, honest) = (await _world.StartAsync(), await _world.StartAsync());

@@ -8,12 +8,16 @@ namespace Mosaik.Streams.Driver.Sharing;
 
 /// <summary>This node's member of a shared subscription. It runs the application's handler for the messages that <see cref="MemberCore{T}"/> releases.</summary>
 /// <remarks>An ordinary consumer finds the producers, checks their access and reconnects. Its subscriptions pass their messages to this class.</remarks>
-internal sealed class MemberDriver<T> : IMemberDriver
+internal sealed partial class MemberDriver<T> : IMemberDriver
 {
+    private const int RunsPerClockReading = 64;
     private static readonly TimeSpan DefaultDrainTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>How long a leaving member waits until its producers have read the last acknowledgements, and closed their links.</summary>
     private static readonly TimeSpan HandoverTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>Decoded messages can be larger than their payloads, and the application needs most of the heap.</summary>
+    private static readonly long BudgetBytes = Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8, 8L << 20, 256L << 20);
 
     private readonly Lock _lock = new();
     private readonly StreamContext _context;
@@ -29,7 +33,6 @@ internal sealed class MemberDriver<T> : IMemberDriver
     private readonly LogLimiter _logLimiter;
     private readonly ConcurrentDictionary<PeerId, string> _refusingProducers = [];
     private CancellationToken _handlerToken;
-    private Completion? _roomForLink;
     private volatile bool _isConsumerClosed;
 
     public MemberDriver(
@@ -43,8 +46,9 @@ internal sealed class MemberDriver<T> : IMemberDriver
             options.Consumer.MaxDatumBytes ?? context.Options.MaxDatumBytes, options.Consumer.Criteria);
 
         // The application's state can outlive this member, so its generations must differ from those of an earlier member.
-        _core = new MemberCore<T>(Request.Key is not null, options.Concurrency, Request.Window, firstGeneration: (long)(context.Random.NextUInt64() >> 2));
-        _changed = new Signal(context.Scheduler, context.TimeProvider);
+        var limits = new MemberLimits(Request.Key is not null, options.Concurrency, Request.Window, BudgetBytes, options.MaxAttempts, options.RetryDelay);
+        _core = new MemberCore<T>(limits, firstGeneration: (long)(context.Random.NextUInt64() >> 2));
+        (_changed, _tick) = (new(context.Scheduler, context.TimeProvider), new(context.Scheduler, context.TimeProvider));
         (_stopRequested, _left, _registered) = (new(context.Scheduler), new(context.Scheduler), new(context.Scheduler));
         _logLimiter = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
         _consumer = addConsumer(options.Consumer with { IncludeOwnNode = true, Member = this });
@@ -62,7 +66,7 @@ internal sealed class MemberDriver<T> : IMemberDriver
     /// <summary>Whether the member is stopping, and must open no further link.</summary>
     public bool IsLeaving => _stopRequested.IsCompleted;
 
-    public bool IsIdle => Read(() => _core.WorkerCount == 0);
+    public bool IsIdle => Read(() => _core is { WorkerCount: 0, UnfinishedCount: 0 });
 
     public Task StartAsync(CancellationToken cancellationToken) => _context.Scheduler.Start(() => RunAsync(cancellationToken));
 
@@ -89,67 +93,12 @@ internal sealed class MemberDriver<T> : IMemberDriver
             SharingLog.ProducerCannotShare(_context.Logger, Stream.Describe(), Name, producer, problem);
     }
 
-    /// <summary>Waits until the messages of a new link may be read.</summary>
-    public async ValueTask WaitForRoomAsync(CancellationToken cancellationToken)
-    {
-        await _registered.WaitAsync(cancellationToken).ConfigureAwait(false); // a link can be faster than the constructor
-        Completion? room;
-        lock (_lock)
-            room = _core.HasRoomForLink ? null : _roomForLink ??= new Completion(_context.Scheduler);
-        if (room is not null)
-            await room.WaitAsync(cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <summary>Registers a link. <paramref name="wake"/> is set whenever the link has a frame for its producer.</summary>
-    public ProducerLink Open(Link link, Signal wake)
-    {
-        var opened = new ProducerLink(this, link, wake);
-        lock (_lock)
-            _core.Open(opened);
-        wake.Set();
-        return opened;
-    }
-
-    public void OnNewGeneration()
-    {
-        lock (_lock)
-            _core.OnNewGeneration();
-    }
-
-    public void OnWaiting(PeerId producer)
-    {
-        if (_logLimiter.ShouldLog(nameof(OnWaiting), out _))
-            SharingLog.MemberWaits(_context.Logger, _consumer.Name, Name, producer);
-    }
-
-    /// <summary>Queues the messages of one link, and starts workers for them. Returns false if the producer has exceeded the window.</summary>
-    public bool TryReceive(ProducerLink link, List<(MemberCore<T>.Item Item, MessageOutcome? Outcome)> batch)
-    {
-        var (isWithinWindow, hasOutcome, workerCount) = (true, false, 0);
-        lock (_lock)
-        {
-            foreach (var (item, outcome) in batch)
-            {
-                isWithinWindow = isWithinWindow && _core.TryReceive(item, outcome);
-                hasOutcome |= outcome is not null;
-            }
-
-            while (_core.TryStartWorker())
-                workerCount++;
-        }
-
-        if (hasOutcome)
-            link.Wake.Set();
-        for (var i = 0; i < workerCount; i++)
-            _ = _context.Scheduler.StartApplicationCode(RunWorkerAsync); // the core counts the workers, and RunAsync waits for them
-        return isWithinWindow;
-    }
-
     private async Task RunAsync(CancellationToken cancellationToken)
     {
         using var handlerCancellation = new CancellationTokenSource();
         _handlerToken = handlerCancellation.Token;
         _registered.TrySetResult();
+        var ticks = _context.Scheduler.Start(RunTicksAsync);
         using (cancellationToken.UnsafeRegister(static stop => ((Completion)stop!).TrySetResult(), _stopRequested)) // the state is not null
             await _stopRequested.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         var cancellation = Task.CompletedTask;
@@ -162,7 +111,7 @@ internal sealed class MemberDriver<T> : IMemberDriver
                     link.Wake.Set();
             }
 
-            if (!await WaitUntilAsync(() => _core.WorkerCount == 0, _options.DrainTimeout ?? DefaultDrainTimeout).ConfigureAwait(false))
+            if (!await WaitUntilAsync(() => _core is { WorkerCount: 0, UnfinishedCount: 0 }, _options.DrainTimeout ?? DefaultDrainTimeout).ConfigureAwait(false))
                 cancellation = CancelHandlersAsync(handlerCancellation);
             await WaitUntilAsync(() => _core.Links.Count == 0, HandoverTimeout).ConfigureAwait(false);
             await _consumer.DisposeAsync().ConfigureAwait(false);
@@ -174,6 +123,9 @@ internal sealed class MemberDriver<T> : IMemberDriver
 
         while (Read(() => _core.WorkerCount > 0))
             await _changed.WaitAsync(CancellationToken.None).ConfigureAwait(false);
+        _hasStopped = true;
+        _tick.Set();
+        await ticks.ConfigureAwait(false);
         _unregister(this); // only now, because a successor on this node could otherwise run a key concurrently
         await cancellation.ConfigureAwait(false);
         if (_context.GetFailure() is not null)
@@ -217,91 +169,100 @@ internal sealed class MemberDriver<T> : IMemberDriver
             return read();
     }
 
+    /// <summary>Returns the number of workers that the caller must start. The caller must hold the lock.</summary>
+    private int ReserveWorkers()
+    {
+        var count = 0;
+        while (_core.TryStartWorker())
+            count++;
+        return count;
+    }
+
+    private void StartWorkers(int count)
+    {
+        for (var i = 0; i < count; i++)
+            _ = _context.Scheduler.StartApplicationCode(RunWorkerAsync); // the core counts the workers, and RunAsync waits for them
+    }
+
     private async Task RunWorkerAsync()
     {
+        _consumer.MarkCaller(); // for the handler's writes
         MemberCore<T>.Item? item = null;
         var outcome = MessageOutcome.Finished;
+        var runsUntilClock = 0;
         while (true)
         {
             Signal? wake = null;
-            Completion? room = null;
+            int workerCount;
             lock (_lock)
             {
+                // After a pause of this process, a worker can resume before the tick that would notice the expired leases.
+                if (--runsUntilClock < 0)
+                    (_core.Now, runsUntilClock) = (_context.Now, RunsPerClockReading);
                 if (item is not null && _core.Finish(item, outcome))
                     wake = ((ProducerLink)item.Link).Wake;
                 item = _core.Take();
-                if (_roomForLink is not null && _core.HasRoomForLink)
-                    (room, _roomForLink) = (_roomForLink, null);
+                workerCount = ReserveWorkers();
             }
 
             wake?.Set();
-            room?.TrySetResult();
+            StartWorkers(workerCount);
+            if (outcome == MessageOutcome.Failed)
+                _tick.Set(); // the retry may be due before the next tick
             if (item is null)
                 break;
-            outcome = await HandleAsync(new StreamMessage<T>(item.Value, item.Link.Producer, item.Generation), item.Trace).ConfigureAwait(false);
+            var attempt = AttemptAsync(item);
+            runsUntilClock = attempt.IsCompleted ? runsUntilClock : 0;
+            outcome = await attempt.ConfigureAwait(false);
         }
 
         if (IsLeaving)
             _changed.Set();
     }
 
-    private async ValueTask<MessageOutcome> HandleAsync(StreamMessage<T> message, byte[]? trace)
+    private async ValueTask<MessageOutcome> AttemptAsync(MemberCore<T>.Item item)
     {
-        for (var attempt = 1; !_handlerToken.IsCancellationRequested; attempt++)
+        if (_handlerToken.IsCancellationRequested)
+            return MessageOutcome.Canceled;
+        using var deadline = _options.Timeout is { } timeout ? new Deadline(_context.TimeProvider, timeout, "The handler", cancellationToken: _handlerToken) : null;
+        Exception? failure = null;
+        try
         {
-            try
-            {
-                if (attempt > 1)
-                {
-                    var delay = MemberCore<T>.GetRetryDelay(_options.RetryDelay, attempt - 1);
-                    await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(delay, _handlerToken).ConfigureAwait(false);
-                }
-
-                await _handler.RunAsync(message, trace, _handlerToken).ConfigureAwait(false);
-
-                // A canceled handler may have returned without doing its work.
-                return _handlerToken.IsCancellationRequested ? MessageOutcome.Canceled : MessageOutcome.Finished;
-            }
-            catch (Exception error) when (_handlerToken.IsCancellationRequested || attempt < _options.MaxAttempts)
-            {
-                if (!_handlerToken.IsCancellationRequested && _logLimiter.ShouldLog("retry", out var suppressed))
-                    SharingLog.HandlerFailed(_context.Logger, _consumer.Name, Name, attempt, _options.MaxAttempts, suppressed, error);
-            }
-            catch (Exception error)
-            {
-                if (_logLimiter.ShouldLog("skip", out var suppressed))
-                    SharingLog.MessageSkipped(_context.Logger, _consumer.Name, Name, message.ProducerId, attempt, suppressed, error);
-                _consumer.ReportLoss(
-                    message.ProducerId, DatumLossCause.HandlerFailed, $"The handler has thrown {error.GetType().Name} in its last attempt: {error.Message}");
-                return MessageOutcome.Skipped;
-            }
+            var message = new StreamMessage<T>(item.Value, item.Link.Producer, item.Generation);
+            await _handler.RunAsync(message, item.Trace, deadline?.Token ?? _handlerToken).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            failure = error;
         }
 
-        return MessageOutcome.Canceled;
+        // A canceled handler may have returned without doing its work.
+        if (_handlerToken.IsCancellationRequested)
+            return MessageOutcome.Canceled;
+        failure = deadline is { IsExpired: true } ? deadline.ToException(failure) : failure;
+        return failure is null ? MessageOutcome.Finished : OnAttemptFailed(item, failure);
     }
 
-    /// <summary>One connection to a producer.</summary>
-    internal sealed class ProducerLink(MemberDriver<T> member, Link link, Signal wake) : MemberCore<T>.Link(link.RemoteId), IBackChannel
+    private MessageOutcome OnAttemptFailed(MemberCore<T>.Item item, Exception error)
     {
-        public MemberDriver<T> Member => member;
-
-        public Signal Wake => wake;
-
-        /// <summary>Whether this member has closed the link for a frame that it rejects. The producer then delivers the messages again.</summary>
-        public bool IsRejected { get; set; }
-
-        public byte[]? TakeMessage()
+        MessageOutcome outcome;
+        lock (_lock)
         {
-            lock (member._lock)
-                return member._core.TakeFrame(this);
+            _core.Now = _context.Now;
+            outcome = _core.OnAttemptFailed(item);
         }
 
-        public void OnClosed()
+        var (producer, attempt) = (item.Link.Producer, item.Failure!.AttemptCount); // the core has recorded the failure
+        if (outcome == MessageOutcome.Failed)
         {
-            var isRedelivered = IsRejected || SharingWire.IsRedelivering(link.Connection.CloseInfo?.RemoteCode);
-            lock (member._lock)
-                member._core.Close(this, isRedelivered);
-            member._changed.Set();
+            if (_logLimiter.ShouldLog("retry", out var suppressedRetries))
+                SharingLog.HandlerFailed(_context.Logger, _consumer.Name, Name, attempt, suppressedRetries, error);
+            return outcome;
         }
+
+        if (_logLimiter.ShouldLog("skip", out var suppressed))
+            SharingLog.MessageSkipped(_context.Logger, _consumer.Name, Name, producer, attempt, suppressed, error);
+        _consumer.ReportLoss(producer, DatumLossCause.HandlerFailed, $"The handler has thrown {error.GetType().Name} in its last attempt: {error.Message}");
+        return outcome;
     }
 }

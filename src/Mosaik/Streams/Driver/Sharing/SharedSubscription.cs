@@ -96,6 +96,7 @@ internal sealed class SharedSubscription
         LastLoss = _lastLoss is var (cause, at) ? (cause, now - at) : null,
         OldestMember = Core.OldestMember?.Id,
         Blocker = now - _throttledAt < TimeSpan.FromSeconds(1) ? Describe(_blockers) : null,
+        Trouble = Core.GetTrouble(now),
     };
 
     private string Describe(List<SharedMember> members) => members.Count switch

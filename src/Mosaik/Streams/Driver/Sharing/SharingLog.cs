@@ -30,14 +30,28 @@ internal static partial class SharingLog
     public static partial void MemberWaits(ILogger logger, string stream, string subscription, PeerId peer);
 
     [LoggerMessage(3405, LogLevel.Warning,
-        "Stream {Stream}: the handler of the shared subscription {Subscription} has thrown in attempt {Attempt} of {MaxAttempts}, and is retried "
+        "Stream {Stream}: the handler of the shared subscription {Subscription} has failed in attempt {Attempt}, and is retried "
         + "({Suppressed} similar warnings suppressed).")]
-    public static partial void HandlerFailed(ILogger logger, string stream, string subscription, int attempt, int maxAttempts, int suppressed, Exception error);
+    public static partial void HandlerFailed(ILogger logger, string stream, string subscription, int attempt, int suppressed, Exception error);
 
     [LoggerMessage(3406, LogLevel.Error,
-        "Stream {Stream}: the shared subscription {Subscription} has skipped a message from producer {Peer:N}, because its handler has thrown in all "
-        + "{Attempts} attempts ({Suppressed} similar errors suppressed). Fix the handler, or raise MaxAttempts.")]
+        "Stream {Stream}: the shared subscription {Subscription} has skipped a message from producer {Peer:N}, because its handler has failed in all "
+        + "{Attempts} attempts ({Suppressed} similar errors suppressed). Fix the handler, or set a higher MaxAttempts.")]
     public static partial void MessageSkipped(ILogger logger, string stream, string subscription, PeerId peer, int attempts, int suppressed, Exception error);
+
+    [LoggerMessage(3420, LogLevel.Warning,
+        "Stream {Stream}: this member of the shared subscription {Subscription} has discarded {Count} queued messages, because it has lost its connection "
+        + "to producer {Peer:N}. That producer delivers them again unless it has crashed.")]
+    public static partial void QueueDiscarded(ILogger logger, string stream, string subscription, int count, PeerId peer);
+
+    [LoggerMessage(3421, LogLevel.Warning,
+        "Stream {Stream}: this member of the shared subscription {Subscription} returns its messages to other members for a while, because {Reason}.")]
+    public static partial void MemberRests(ILogger logger, string stream, string subscription, string reason);
+
+    [LoggerMessage(3422, LogLevel.Warning,
+        "Stream {Stream}: this member of the shared subscription {Subscription} cannot read a message from producer {Peer:N}: {Problem} The message and "
+        + "its key wait for a member that can, which is normal during a rolling update ({Suppressed} similar warnings suppressed).")]
+    public static partial void MessageUnreadable(ILogger logger, string stream, string subscription, PeerId peer, string problem, int suppressed);
 
     [LoggerMessage(3407, LogLevel.Warning,
         "Stream {Stream}: this member of the shared subscription {Subscription} has stopped before it had handled {Count} messages of the disconnected "

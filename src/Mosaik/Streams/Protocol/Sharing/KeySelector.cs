@@ -58,6 +58,8 @@ internal abstract class KeySelector<T>
     /// </summary>
     public abstract ulong GetHash(T message);
 
+    public abstract object? GetValue(T message);
+
     private static List<(IPropertyShape Shape, string WireName)> ListProperties()
     {
         var shape = PostcardSerializer.ShapeOf<T>();
@@ -82,6 +84,8 @@ internal abstract class KeySelector<T>
         public override Layout? Layout => field ??= KeyLayouts.Create(getConverter(PostcardSerializer.Default));
 
         public override bool HasVariants => _hasVariants ??= Layout is { } layout && !layout.Equals(KeyLayouts.Create(getConverter(KeyLayouts.Normalizer)));
+
+        public override object? GetValue(T message) => getter(ref message);
 
         public override ulong GetHash(T message)
         {

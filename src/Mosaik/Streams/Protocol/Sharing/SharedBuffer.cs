@@ -27,6 +27,7 @@ internal sealed class SharedBuffer
             _slots.Add(entry = new SharedEntry(_slots.Count));
         frame.AddReference();
         (entry.Frame, entry.Key, entry.AcceptedAt, entry.Position, entry.DeliveryCount) = (frame, key, now, AddedCount++, 0);
+        (entry.CrashCount, entry.FailedAt, entry.IsLastChance) = (0, null, false);
         entry.Previous = _newest;
         if (_newest is null)
             Oldest = entry;
@@ -53,7 +54,7 @@ internal sealed class SharedBuffer
         else
             entry.Next.Previous = entry.Previous;
         var frame = entry.Frame;
-        (entry.Previous, entry.Next, entry.Member, entry.IsSent) = (null, null, null, false);
+        (entry.Previous, entry.Next, entry.Member, entry.UnreadableFor, entry.IsSent) = (null, null, null, null, false);
         entry.Frame = null!; // a free slot must not keep a large message alive
         Bytes -= frame.PayloadLength;
         _free.Push(entry);

@@ -17,8 +17,23 @@ internal sealed class SharedEntry(int slot)
 
     public TimeSpan AcceptedAt { get; set; }
 
-    /// <summary>How often the message has been sent without being returned by a leaving member.</summary>
+    /// <summary>How often the message has been sent without being returned.</summary>
     public int DeliveryCount { get; set; }
+
+    /// <summary>Whether so many members have failed with the message that it may be what crashes them.</summary>
+    public bool IsSuspect => DeliveryCount > SharingCore.IsolationDeliveries;
+
+    /// <summary>How many members have failed while they had only this message.</summary>
+    public int CrashCount { get; set; }
+
+    /// <summary>When a member first reported that the message has failed or is unreadable.</summary>
+    public TimeSpan? FailedAt { get; set; }
+
+    /// <summary>The members that cannot read the message, or null if none has said so.</summary>
+    public List<SharedMember>? UnreadableFor { get; set; }
+
+    /// <summary>Whether the message no longer waits for a member that can read it.</summary>
+    public bool IsLastChance { get; set; }
 
     /// <summary>The member to which the message is assigned, if any.</summary>
     public SharedMember? Member { get; set; }

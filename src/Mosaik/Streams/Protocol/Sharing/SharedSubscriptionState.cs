@@ -21,6 +21,9 @@ internal sealed record SharedSubscriptionState(
 
     /// <summary>What has delayed the writes for most of the last 10 s, as a noun phrase. Only the producer's own node knows it.</summary>
     public string? Blocker { get; init; }
+
+    /// <summary>The failures that delay the messages. Only the producer's own node knows them.</summary>
+    public SharingTrouble? Trouble { get; init; }
 }
 
 /// <summary>One producer's view of a member of a shared subscription.</summary>

@@ -9,7 +9,7 @@ namespace Mosaik.Streams.Protocol.Sharing;
 /// </content>
 internal sealed partial class SharingCore
 {
-    private readonly List<SharedMember> _active = [];
+    private readonly List<SharedMember> _active = []; // without those that rest
     private readonly Dictionary<ulong, KeyState> _keys = []; // never enumerated
     private readonly Queue<SharedEntry> _unassigned = new(); // no member is active, or no member has room for a message without a key
     private int _nextTurn;
@@ -21,21 +21,33 @@ internal sealed partial class SharingCore
         if (HasRoomToHold || (limits.SkipsLagging && (hasOrdinaryConsumers || _isStalled)))
             return true;
         if (!Rule.HasKey || _active.Count == 0)
-            return !IsFull(Count, _buffer.Bytes, Math.Max(1, _active.Count));
+        {
+            return !IsFull(Count, _buffer.Bytes, Math.Max(1, _active.Count))
+                || (_active.Exists(static member => member.MayExceedBuffer) && !IsFull(Count, _buffer.Bytes, 2 * _active.Count));
+        }
+
         var fullCount = 0;
         foreach (var member in CollectionsMarshal.AsSpan(_active))
-            fullCount += IsFull(member) ? 1 : 0;
+            fullCount += IsFull(member.Count, member.Bytes, buffers: member.MayExceedBuffer ? 2 : 1) ? 1 : 0;
         return limits.SkipsLagging ? fullCount < _active.Count : fullCount == 0;
     }
 
     /// <summary>Returns whether the senders wait for this member while there is no capacity.</summary>
-    public bool BlocksSenders(SharedMember member) => member.Role == MemberRole.Active && (!Rule.HasKey || IsFull(member));
+    public bool BlocksSenders(SharedMember member) => member.IsServing && (!Rule.HasKey || IsFull(member));
 
     /// <summary>Accepts a message that <see cref="Rule"/> has selected. The caller keeps its reference to the frame.</summary>
     public void Publish(SharedFrame frame, ulong key, TimeSpan now)
     {
-        if (!TryMiss(frame, key))
-            Route(_buffer.Add(frame, key, now));
+        if (TryMiss(frame, key))
+            return;
+        if (_active.Count < _members.Count) // a subscription that keeps up is rarely checked
+            UpdateRests(now);
+        var entry = _buffer.Add(frame, key, now);
+        Route(entry);
+        if (Rule.HasKey)
+            entry.Member?.MayExceedBuffer = false;
+        else
+            _active.ForEach(static member => member.MayExceedBuffer = false);
         CheckInvariants();
     }
 
@@ -52,10 +64,12 @@ internal sealed partial class SharingCore
     {
         if (_members.Count > 0 && _members.TrueForAll(member => !member.Rule.IsSameAs(Rule)))
             ChangeRule(_members[0].Rule);
+        foreach (var member in _members.Where(member => member.Role == MemberRole.Waiting && member.Rule.IsSameAs(Rule)))
+            SetRole(member, MemberRole.Active);
+        if (_active.Count == 0) // a member that may fail is better than none
+            _members.FindAll(static member => member.IsResting).ForEach(member => SetRole(member, MemberRole.Active));
         foreach (var member in _members)
         {
-            if (member.Role == MemberRole.Waiting && member.Rule.IsSameAs(Rule))
-                SetRole(member, MemberRole.Active);
             member.Ready.Clear();
             (member.Count, member.Bytes, member.SentCount, member.SentBytes) = (0, 0, 0, 0);
         }
@@ -68,7 +82,7 @@ internal sealed partial class SharingCore
             Assign(entry, member);
             (member.SentCount, member.SentBytes) = (member.SentCount + 1, member.SentBytes + entry.Frame.PayloadLength);
             if (Rule.HasKey)
-                GetKeyState(entry.Key, holder: member).Count++;
+                GetKeyState(entry, holder: member).Count++;
         }
 
         foreach (var entry in _buffer.Enumerate().Where(static entry => !entry.IsSent))
@@ -95,7 +109,7 @@ internal sealed partial class SharingCore
         entry.Member = null;
         if (Rule.HasKey && _active.Count > 0)
         {
-            ref var key = ref GetKeyState(entry.Key, holder: null);
+            ref var key = ref GetKeyState(entry, holder: null);
             Assign(entry, key.Owner!); // an active member exists
             if (key.Holder == key.Owner)
             {
@@ -107,7 +121,7 @@ internal sealed partial class SharingCore
                 (key.Waiting ??= []).Add(entry);
             }
         }
-        else if (FindMostRoom() is { } member)
+        else if (((entry.UnreadableFor is { } refusers ? FindOwner((ulong)entry.Position, refusers) : null) ?? FindMostRoom()) is { } member)
         {
             Assign(entry, member);
             MakeReady(entry);
@@ -128,7 +142,7 @@ internal sealed partial class SharingCore
         {
             ReleaseKey(key);
         }
-        else if (member.Role == MemberRole.Active && _unassigned.TryDequeue(out var next))
+        else if (member.IsServing && member.Room > 0 && _unassigned.TryDequeue(out var next))
         {
             Assign(next, member);
             MakeReady(next);
@@ -165,23 +179,33 @@ internal sealed partial class SharingCore
         WakeIfReady(member);
     }
 
-    private ref KeyState GetKeyState(ulong hash, SharedMember? holder)
+    /// <summary>Returns the state of a message's key. If the key's oldest message is unreadable, the key belongs to a member that may read it.</summary>
+    private ref KeyState GetKeyState(SharedEntry entry, SharedMember? holder)
     {
-        ref var key = ref CollectionsMarshal.GetValueRefOrAddDefault(_keys, hash, out var exists);
-        if (!exists)
+        ref var key = ref CollectionsMarshal.GetValueRefOrAddDefault(_keys, entry.Key, out var exists);
+        if (exists)
+            return ref key;
+        key.Owner = FindOwner(entry.Key);
+        if (entry.UnreadableFor is { } refusers && FindOwner(entry.Key, refusers) is { } reader && reader != key.Owner)
         {
-            key.Owner = FindOwner(hash);
-            key.Holder = holder ?? key.Owner;
+            key.Owner = reader;
+            StartNewGeneration(); // the key returns although the members are unchanged
         }
 
+        key.Holder = holder ?? key.Owner;
         return ref key;
     }
 
-    private SharedMember? FindOwner(ulong key)
+    /// <summary>Returns the member with the highest score, or null if there is none.</summary>
+    /// <param name="key">The key's hash.</param>
+    /// <param name="refusers">The members that cannot read a message. Members of release 0.3 are then excluded too, because they would skip it.</param>
+    private SharedMember? FindOwner(ulong key, List<SharedMember>? refusers = null)
     {
         (SharedMember? Member, ulong Score) best = (null, 0);
         foreach (var member in CollectionsMarshal.AsSpan(_active))
         {
+            if (refusers is not null && (!member.SendsReports || refusers.Contains(member)))
+                continue;
             var score = Rendezvous.GetScore(key, member.Hash);
             if (best.Member is null || score > best.Score)
                 best = (member, score);
@@ -197,7 +221,7 @@ internal sealed partial class SharingCore
         for (var i = 0; i < _active.Count; i++)
         {
             var index = (_nextTurn + i) % _active.Count;
-            var room = _active[index].Rule.Request.Window - _active[index].Count;
+            var room = _active[index].Room;
             if (room > best.Room)
                 best = (index, room);
         }

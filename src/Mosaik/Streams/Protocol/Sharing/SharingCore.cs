@@ -18,16 +18,16 @@ internal sealed record SharingLimits(int BufferSize, long MaxBufferedBytes, bool
 /// keeps the message until that member acknowledges it, and assigns it again if the member leaves or fails.
 /// </summary>
 /// <remarks>
-/// This file has the members, SharingCore.Routing.cs has the assignment, and SharingCore.Lifetime.cs has the time without members. The caller
-/// serializes all calls, and empties <see cref="Effects"/> after each of them.
+/// This file has the members, SharingCore.Routing.cs has the assignment, SharingCore.Failures.cs has the recalls, and SharingCore.Lifetime.cs has the
+/// time without members. The caller serializes all calls, and empties <see cref="Effects"/> after each of them.
 /// </remarks>
 internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits)
 {
-    /// <summary>A message is given up after this many of its members have failed.</summary>
+    /// <summary>A message is given up after this many of its members have failed. Beyond <see cref="IsolationDeliveries"/>, it must have been alone.</summary>
     public const int MaxDeliveries = 20;
 
     /// <summary>
-    /// After this many deliveries, a message is sent alone. Otherwise the messages around one that crashes its members would be given up with it.
+    /// After this many deliveries, messages are sent alone, and then in growing numbers until the next failure. That singles out one that crashes its members.
     /// </summary>
     public const int IsolationDeliveries = 3;
 
@@ -90,7 +90,12 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
             return false;
         if (member.Role == MemberRole.Removed)
             return true;
-        var isValid = kind == MemberFrame.Leaving ? TryLeave(member, frame, count) : TryAcknowledge(member, frame, count, now);
+        var isValid = kind switch
+        {
+            MemberFrame.Acknowledgement => TryAcknowledge(member, frame, count, now),
+            MemberFrame.Leaving => TryLeave(member, frame, count),
+            _ => TryHandleReport(member, kind, frame, count, now),
+        };
         if (member is { Role: MemberRole.Leaving, SentCount: 0 })
         {
             OnMemberGone(now);
@@ -108,19 +113,23 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
     /// <param name="maxBytes">The size after which no further message is added.</param>
     public static (int Count, long Bytes) TakeBatch(SharedMember member, ArrayBufferWriter<byte> output, int maxBytes)
     {
+        if (member.Request is { } request)
+            SharingWire.WriteNotice(output, request);
         if (member.Notice is { } notice)
             SharingWire.WriteNotice(output, notice);
-        member.Notice = null;
+        (member.Request, member.Notice) = (null, null);
         var (count, bytes) = (0, 0L);
         while (output.WrittenCount < maxBytes && CanSendNext(member))
         {
             var entry = member.Ready.Dequeue();
             var payload = entry.Frame.Payload.Span;
-            if (entry.Frame.Trace is { } trace && member.Rule.Request.Version > 0)
+            if (entry.Frame.Trace is { } trace && member.SendsReports)
                 SharingWire.WriteTrace(output, trace);
+            if (entry.IsLastChance && member.SendsReports)
+                SharingWire.WriteNotice(output, ProducerFrame.LastChance);
             SharingWire.WriteMessage(output, entry.Slot, entry.Key, payload, member.Rule.Request.MaxMessageBytes);
-            member.IsIsolating = entry.DeliveryCount++ >= IsolationDeliveries;
-            entry.IsSent = true;
+            (entry.IsSent, entry.DeliveryCount) = (true, entry.DeliveryCount + 1);
+            (member.IsIsolating, member.MayExceedWindow) = (entry.IsSuspect && member.SuspectWindow == 1, false);
             (member.SentCount, member.SentBytes) = (member.SentCount + 1, member.SentBytes + payload.Length);
             (count, bytes) = (count + 1, bytes + payload.Length);
         }
@@ -151,12 +160,18 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
             Rebalance();
         }
 
+        CheckFailures(now);
         CheckLifetime(now, isOnline, hasAnsweringMember: states.Exists(static item => item.State == PeerState.Answering));
     }
 
-    private static bool CanSendNext(SharedMember member) => member.Ready.TryPeek(out var next)
-        && (member.SentCount == 0 || (member.SentCount < member.Rule.Request.Window && member.SentBytes < SharingWire.WindowBytes
-            && !member.IsIsolating && next.DeliveryCount < IsolationDeliveries));
+    private static bool CanSendNext(SharedMember member)
+    {
+        if (member.IsRecalled || !member.Ready.TryPeek(out var next))
+            return false;
+        var shift = member.MayExceedWindow ? 1 : 0;
+        return member.SentCount == 0 || (member.SentCount >> shift < member.Rule.Request.Window && member.SentBytes >> shift < member.WindowBytes
+            && !member.IsIsolating && (next.DeliveryCount < IsolationDeliveries || member.SentCount < member.SuspectWindow));
+    }
 
     private bool TryAcknowledge(SharedMember member, ReadOnlySpan<byte> frame, int count, TimeSpan now)
     {
@@ -166,12 +181,18 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
             if (_buffer.FindSent(member, slot & ~SharingWire.SkippedFlag) is not { } entry)
                 return false;
             OnProgress(now);
-            member.FinishedCount++;
+            (member.FinishedCount, member.AcknowledgedAt) = (member.FinishedCount + 1, now);
+            member.OnSurvived(entry);
             var message = Finish(member, entry);
             if ((slot & SharingWire.SkippedFlag) != 0)
+            {
                 Abandon(message, entry.Position, AbandonCause.Skipped);
+            }
             else
+            {
+                (member.SucceededAt, member.RestTime) = (now, member.IsResting ? member.RestTime : TimeSpan.Zero);
                 message.Release();
+            }
         }
 
         WakeIfReady(member);
@@ -205,10 +226,12 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
     private void Fail(SharedMember member, CloseCode? code)
     {
         Remove(member, code);
+        if (member.SentCount > 0)
+            _members.ForEach(static other => other.SuspectWindow = 1);
         foreach (var entry in _buffer.Enumerate().Where(entry => entry.IsSent && entry.Member == member))
         {
             entry.IsSent = false;
-            if (entry.DeliveryCount >= MaxDeliveries)
+            if (member.IsIsolating && ++entry.CrashCount >= MaxDeliveries - IsolationDeliveries)
                 Abandon(entry, AbandonCause.TooManyDeliveries);
             else
                 RedeliveredCount++;
@@ -224,25 +247,30 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
             Effects.Closed.Add((member, reason));
     }
 
-    private void SetRole(SharedMember member, MemberRole role)
+    private void SetRole(SharedMember member, MemberRole role, bool isResting = false)
     {
-        // A key returns to a member only if another member stops being active, so only this change outdates the others' state.
-        if (member.Role == MemberRole.Active)
-        {
-            _active.Remove(member);
-            foreach (var other in _active)
-                other.Notice = ProducerFrame.NewGeneration;
-        }
-
+        // A key returns to a member only if another member stops serving, so only this change outdates the others' state.
+        if (_active.Remove(member))
+            StartNewGeneration();
         _members.ForEach(static other => other.FinishedCount = 0);
-        (member.Role, member.Notice) = (role, role == MemberRole.Active ? ProducerFrame.NewGeneration : null);
-        if (role == MemberRole.Active)
-            _active.Add(member);
+        (member.Role, member.IsResting) = (role, isResting);
+        member.Notice = member.IsServing ? ProducerFrame.NewGeneration : null;
+        if (!member.IsServing)
+            return;
+        foreach (var other in _active)
+            other.HasLostKeys |= Rule.HasKey && other.SentCount > 0;
+        _active.Add(member);
+    }
+
+    private void StartNewGeneration()
+    {
+        foreach (var other in _active)
+            other.Notice = ProducerFrame.NewGeneration;
     }
 
     private void WakeIfReady(SharedMember member)
     {
-        if (!member.IsIdle || (member.Notice is null && !CanSendNext(member)))
+        if (!member.IsIdle || (member is { Notice: null, Request: null } && !CanSendNext(member)))
             return;
         member.IsIdle = false;
         Effects.Woken.Add(member);
@@ -257,8 +285,8 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
         foreach (var member in _members)
         {
             assignedCount += member.Count;
-            Invariant.Holds(member.SentCount <= member.Rule.Request.Window && member.SentCount + member.Ready.Count <= member.Count);
-            Invariant.Holds(member.Role == MemberRole.Active || member.Count == member.SentCount, "only an active member gets new messages");
+            Invariant.Holds(member.SentCount <= 2L * member.Rule.Request.Window && member.SentCount + member.Ready.Count <= member.Count);
+            Invariant.Holds(member.IsServing || member.Count == member.SentCount, "only a serving member gets new messages");
         }
 
         Invariant.Holds(assignedCount + _unassigned.Count == Count, "each message has one place");

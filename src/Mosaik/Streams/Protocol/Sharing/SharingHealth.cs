@@ -46,13 +46,16 @@ internal static class SharingHealth
                 "Those messages are not delivered again. The producer's UndeliveredSink gets them, if it has one.", Describe(loss).Fix);
         }
 
-        if (state is { Blocker: { } blocker, Members.Count: > 0 })
+        foreach (var finding in state.Trouble?.Diagnose(subject) ?? [])
+            yield return finding;
+        var isStuck = state.Trouble?.Stuck is not null; // that finding is more specific
+        if (!isStuck && state is { Blocker: { } blocker, Members.Count: > 0 })
         {
             yield return new Finding(
                 "subscription-blocks-writers", FindingLevel.Notice, $"A slow member of the {subject} blocks the writers.", $"The producer is throttled by {blocker}.",
                 "Writes are delayed for all consumers, and TrySend returns Full.", "Check whether that member's handler hangs. Otherwise, raise Concurrency or add members.");
         }
-        else if (state.OldestAge >= MaxAge && state.OldestMember is { } member)
+        else if (!isStuck && state.OldestAge >= MaxAge && state.OldestMember is { } member)
         {
             yield return new Finding(
                 "subscription-lagging", FindingLevel.Notice, $"The {subject} is behind.", $"Member {member:N} has not finished a message of more than 30 s ago.",

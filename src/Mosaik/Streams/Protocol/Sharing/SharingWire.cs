@@ -20,6 +20,18 @@ internal enum ProducerFrame : byte
     /// <summary>The member gets no messages until the members with another key or filter have left.</summary>
     Waiting = 3,
 
+    /// <summary>The producer accepts reports, which are the member's frames after <see cref="MemberFrame.Leaving"/>.</summary>
+    AcceptsReports = 4,
+
+    /// <summary>The member must return the messages that it has not started.</summary>
+    Recall = 5,
+
+    /// <summary>The member must return the messages that are not running, even if they have failed.</summary>
+    RecallAll = 6,
+
+    /// <summary>If the member cannot read the next message, it must skip that message instead of reporting it as unreadable.</summary>
+    LastChance = 7,
+
     /// <summary>The trace context of the next message's writer.</summary>
     Trace = 16,
 }
@@ -32,6 +44,34 @@ internal enum MemberFrame : byte
 
     /// <summary>The member is leaving. It keeps the listed messages, and returns all others.</summary>
     Leaving = 1,
+
+    /// <summary>Not slots, but the member's <see cref="MemberHealth"/> and the bytes that it allows on this link.</summary>
+    Status = 2,
+
+    /// <summary>The first attempts of the messages have failed.</summary>
+    Failed = 3,
+
+    /// <summary>The member cannot read the messages, and runs no later message of their keys.</summary>
+    Unreadable = 4,
+
+    /// <summary>The member has dropped the messages after a recall. The answer ends with a frame that is not full.</summary>
+    Returned = 5,
+}
+
+/// <summary>A member's opinion of itself, from best to worst.</summary>
+internal enum MemberHealth
+{
+    /// <summary>No message has failed, or the member succeeds with others.</summary>
+    Working = 0,
+
+    /// <summary>A message has failed, and no other message has shown yet whether it is at fault.</summary>
+    InDoubt = 1,
+
+    /// <summary>The member has been in doubt for a while, without any success.</summary>
+    Failing = 2,
+
+    /// <summary>A component of the member's node cannot serve calls.</summary>
+    Unready = 3,
 }
 
 /// <summary>
@@ -50,6 +90,9 @@ internal static class SharingWire
 
     /// <summary>A producer sends a message only while the link's unacknowledged messages have fewer bytes.</summary>
     public const long WindowBytes = 64L * 1024 * 1024;
+
+    /// <summary>Replaces <see cref="WindowBytes"/> until the first status of a member that sends reports.</summary>
+    public const long InitialWindowBytes = 256 * 1024;
 
     /// <summary>The producer has given the member's messages to other members, because the member was silent or has connected again.</summary>
     public static readonly CloseCode MemberReplaced = new(10408);
@@ -92,7 +135,7 @@ internal static class SharingWire
     public static bool TryReadHeader(ReadOnlySpan<byte> frame, out ProducerFrame kind, out uint slot, out ulong key)
     {
         (kind, slot, key) = (frame.IsEmpty ? default : (ProducerFrame)frame[0], 0, 0);
-        if (kind is ProducerFrame.NewGeneration or ProducerFrame.Waiting)
+        if (kind is >= ProducerFrame.NewGeneration and <= ProducerFrame.LastChance)
             return frame.Length == 1;
         if (kind == ProducerFrame.Trace)
             return frame.Length <= 1 + MaxTraceBytes;
@@ -116,7 +159,7 @@ internal static class SharingWire
     public static bool TryReadSlots(ReadOnlySpan<byte> frame, out MemberFrame kind, out int count)
     {
         (kind, count) = (frame.IsEmpty ? default : (MemberFrame)frame[0], frame.Length / sizeof(uint));
-        return frame.Length % sizeof(uint) == 1 && count <= MaxSlotsPerFrame && kind <= MemberFrame.Leaving;
+        return frame.Length % sizeof(uint) == 1 && count <= MaxSlotsPerFrame && kind <= MemberFrame.Returned;
     }
 
     public static uint GetSlot(ReadOnlySpan<byte> frame, int index) => BinaryPrimitives.ReadUInt32LittleEndian(frame[(1 + (index * sizeof(uint)))..]);
