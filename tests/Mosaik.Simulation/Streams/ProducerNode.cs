@@ -80,6 +80,7 @@ internal sealed class ProducerNode : IDisposable
             MaxBufferedBytes = plan.MaxBufferedBytes,
             Lagging = plan.Policy,
             StallTimeout = plan.StallTimeout,
+            DrainTimeout = TimeSpan.FromMilliseconds(500), // ST-8 bounds each disposal; streams/cycles covers the wait for progress
             MaxConsumers = plan.MaxConsumers,
             AcceptIf = plan.RequiresTag ? static peer => peer.Tags.Contains(SimulatedCredentials.Tag) : null,
             Tickets = plan.RequiresTicket ? [_world.Credentials] : [],
