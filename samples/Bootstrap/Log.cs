@@ -15,7 +15,4 @@ internal static partial class Log
 
     [LoggerMessage(3, LogLevel.Warning, "No network name is set, so the node uses a random network id: {Network}")]
     public static partial void RandomNetwork(ILogger logger, string network);
-
-    [LoggerMessage(4, LogLevel.Warning, "No network key is set: anyone who can reach this node can join. Set MOSAIK_BOOTSTRAP_KEY.")]
-    public static partial void NoKey(ILogger logger);
 }

@@ -59,6 +59,12 @@ internal static partial class Options
         DefaultValueFactory = _ => [Variable("DHT") ?? ""],
     };
 
+    public static readonly Option<bool> RustCompatible = new("--rust-compatible")
+    {
+        Description = "Serves a network with Rust nodes. Such a network has no key, so anyone who can reach this node can join.",
+        DefaultValueFactory = _ => IsOn("RUST_COMPATIBLE"),
+    };
+
     public static readonly Option<bool> NoRelay = new("--no-relay")
     {
         Description = "Disables relays, even if the environment sets some.",

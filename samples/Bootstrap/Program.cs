@@ -10,7 +10,7 @@ using Mosaik.Primitives;
 var command = new RootCommand("Runs a seed node through which other nodes join. Every option has a MOSAIK_BOOTSTRAP_* variable.")
 {
     Options.Secret, Options.Key, Options.PreviousKey, Options.Network, Options.Peers, Options.Tags, Options.Listen, Options.Relays,
-    Options.Dht, Options.NoRelay, Options.Verbose, Options.Quiet,
+    Options.Dht, Options.NoRelay, Options.RustCompatible, Options.Verbose, Options.Quiet,
 };
 command.Validators.Add(Options.RefuseBoth);
 command.SetAction(async (given, end) =>
@@ -21,8 +21,8 @@ command.SetAction(async (given, end) =>
     if (secret is null)
         Log.RandomSecret(log);
     var key = await Options.ReadSecretAsync(given, Options.Key, "KEY", end);
-    if (key is null)
-        Log.NoKey(log);
+    if (key is null && !given.GetValue(Options.RustCompatible))
+        throw new FormatException("Set MOSAIK_BOOTSTRAP_KEY to the network key. For a network with Rust nodes, which has no key, pass --rust-compatible.");
     if (given.GetValue(Options.Network) is not { } id)
         Log.RandomNetwork(log, id = Guid.NewGuid().ToString());
     var peers = Options.PeersOf(given.GetRequiredValue(Options.Peers));
@@ -34,6 +34,7 @@ command.SetAction(async (given, end) =>
     {
         SecretKey = secret is null ? null : SecretKey.FromText(secret),
         Key = key,
+        RustCompatible = given.GetValue(Options.RustCompatible),
         PreviousKey = await Options.ReadSecretAsync(given, Options.PreviousKey, "PREVIOUS_KEY", end),
         BindAddresses = [NetworkOptions.ParseBindAddress(given.GetRequiredValue(Options.Listen))],
         Peers = peers,

@@ -38,6 +38,7 @@ command.SetAction(async (given, end) =>
         Room.IdOf(given.GetRequiredValue(roomName)),
         new NetworkOptions
         {
+            RustCompatible = true, // the Rust sample can share the room, which therefore has no key and no quorum
             Peers = given.GetRequiredValue(peers),
             Mdns = given.GetValue(mdns),
             PrometheusEndpoint = given.GetValue(metrics) is { } endPoint ? NetworkOptions.ParseBindAddress(endPoint) : null,

@@ -20,6 +20,7 @@ internal abstract class Node(Network network) : IAsyncDisposable
     {
         Reach = Reach.ThisMachine,
         Replicas = 3,
+        Allow = Allowances.NoPersistence, // each run starts with an empty book; a real exchange sets DataDirectory
         Name = name,
         Discovery = new() { Tags = [role] },
         LoggerFactory = NullLoggerFactory.Instance, // remove this line to see the nodes' warnings about the crash

@@ -17,7 +17,6 @@ internal abstract class Node(Network network) : IAsyncDisposable
 
     public static ValueTask<Network> StartAsync(string name) => Network.StartAsync(NetworkName, new NetworkOptions
     {
-        Reach = Reach.ThisMachine,
         Name = name,
         LoggerFactory = NullLoggerFactory.Instance, // remove this line to see the nodes' warnings about the crash
     });

@@ -1,6 +1,6 @@
 using Mosaik;
 
-await using var network = await Network.StartAsync("house", NetworkOptions.SafeDefaults with { Reach = Reach.ThisMachine });
+await using var network = await Network.StartAsync("house");
 
 if (args is ["sensor"])
 {

@@ -14,7 +14,7 @@ internal sealed class Cluster<T>(SimulatedWorld world, Func<Network, T> open)
     /// <summary>Creates the service of a new replica. Changing the function deploys another release.</summary>
     public Func<Network, T> Release { get; set; } = open;
 
-    public Task<Network> StartNodeAsync() => world.StartAsync("recipes", NetworkOptions.SafeDefaults with
+    public Task<Network> StartNodeAsync() => world.StartAsync("recipes", new NetworkOptions
     {
         Key = "only-for-these-recipes",
         Replicas = 3,

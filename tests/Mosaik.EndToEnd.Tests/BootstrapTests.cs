@@ -7,7 +7,7 @@ public sealed class BootstrapTests
     public async Task Two_nodes_that_know_only_the_bootstrap_node_find_each_other()
     {
         await using var bootstrap = ToolProcess.Sample(
-            "Bootstrap", "--secret", "a bootstrap node", "--network-id", "e2e-bootstrap", "--listen", "127.0.0.1:0", "--no-relay");
+            "Bootstrap", "--secret", "a bootstrap node", "--network-id", "e2e-bootstrap", "--listen", "127.0.0.1:0", "--no-relay", "--rust-compatible");
         await bootstrap.OutputAsync(static output => output.Contains("Bootstrap node started: ", StringComparison.Ordinal), "its address");
         var address = bootstrap.Output.Split("Bootstrap node started: ")[1].Split(", ")[0];
 
@@ -31,6 +31,7 @@ public sealed class BootstrapTests
             new Dictionary<string, string>
             {
                 ["MOSAIK_BOOTSTRAP_SECRET"] = "a bootstrap node",
+                ["MOSAIK_BOOTSTRAP_KEY"] = "a key that only tests have",
                 ["MOSAIK_BOOTSTRAP_LISTEN"] = "127.0.0.1:0",
                 ["MOSAIK_BOOTSTRAP_NO_RELAY"] = "1",
             },

@@ -40,7 +40,7 @@ public sealed class DhtCommandTests
     {
         await using var server = OpenServer();
         var dht = server.LocalEndPoint.ToString();
-        await using var sample = ToolProcess.Sample("Bootstrap", "--network-id", "e2e-dht", "--listen", "127.0.0.1:0", "--dht", dht);
+        await using var sample = ToolProcess.Sample("Bootstrap", "--network-id", "e2e-dht", "--listen", "127.0.0.1:0", "--dht", dht, "--rust-compatible");
         await ListAsync(dht, "shared", ["1 healthy, 0 unhealthy"]);
     }
 

@@ -80,7 +80,6 @@ public sealed partial class MigrationTests
         await World.DelayAsync(1);
         hosts[0].Disk = keepsDisk ? hosts[0].Disk : _stored.NewDisk();
         var updated = keepsDisk ? hosts : hosts[..1];
-        if (move == Move.Out && keepsDisk) // no node runs the database, so its tables are only a suspicion
         await RestartAsync(updated);
 
         tables = Array.ConvertAll(updated, host => move == Move.Out ? host.Node.Collections.Table<int, Account>("old", Quorum) : OpenAfter(host, move, isDeclared: false));
