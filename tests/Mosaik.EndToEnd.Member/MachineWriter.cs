@@ -1,9 +1,11 @@
+using System.Globalization;
+using System.Threading.Channels;
 using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Member;
 
-/// <summary>A program that has only a network name, and appends consecutive numbers to a list until its input ends.</summary>
-/// <remarks>It prints each number whose write was acknowledged. Without a first number, it prints the list instead.</remarks>
+/// <summary>A program that has only a network name, and appends consecutive numbers to a list. Each input line requests a number of writes.</summary>
+/// <remarks>It prints each number after its write, negated if the write has failed. Without a first number, it prints the list instead.</remarks>
 internal static class MachineWriter
 {
     private const int Writers = 32;
@@ -19,12 +21,11 @@ internal static class MachineWriter
             return;
         }
 
-        var end = Task.Run(Console.In.ReadToEnd);
-        await Task.WhenAll(Enumerable.Range(0, Writers).Select(async _ =>
+        var pending = Channel.CreateUnbounded<long>();
+        var writers = Task.WhenAll(Enumerable.Range(0, Writers).Select(async _ =>
         {
-            while (!end.IsCompleted)
+            await foreach (var number in pending.Reader.ReadAllAsync())
             {
-                var number = Interlocked.Increment(ref last);
                 try
                 {
                     await numbers.PushBackAsync(number);
@@ -33,8 +34,17 @@ internal static class MachineWriter
                 catch (MosaikException error)
                 {
                     await Console.Error.WriteLineAsync(error.Message);
+                    Console.WriteLine(-number);
                 }
             }
         }));
+        while (await Console.In.ReadLineAsync() is { } line)
+        {
+            for (var count = int.Parse(line, CultureInfo.InvariantCulture); count > 0; count--)
+                await pending.Writer.WriteAsync(++last);
+        }
+
+        pending.Writer.Complete();
+        await writers;
     }
 }

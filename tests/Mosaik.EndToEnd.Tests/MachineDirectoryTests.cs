@@ -29,40 +29,29 @@ public sealed class MachineDirectoryTests : IAsyncDisposable
     [Fact]
     public async Task No_acknowledged_write_is_lost_while_five_writers_are_killed_paused_and_restarted()
     {
-        const int minFaults = 20;
         var writes = OperatingSystem.IsWindows() ? 5000 : 100_000;
-        var random = new Random(1);
+        var (random, batch) = (new Random(1), writes / 80);
         var running = Enumerable.Range(0, 5).Select(_ => StartWriter()).ToList();
         var (faults, watch) = (0, Stopwatch.StartNew());
-        for (; faults < minFaults || _started.Sum(static process => process.Lines) < writes; faults++)
+        for (; GetAcknowledged().Count < writes; faults++)
         {
-            await Task.WhenAll(running.Select(process => process.LinesAsync(process.Lines + (writes / 200))));
-
-            // The oldest process is the most likely to hold the lock.
+            // All processes are connected before a round, so that a fault meets writes in flight. The oldest one most likely holds the lock.
+            await Task.WhenAll(running.Select(process => WriteAsync(process, 1)));
             var victim = running[random.Next(2) == 0 ? 0 : random.Next(running.Count)];
-            List<ToolProcess> victims = faults % 10 == 9 ? [.. running] : [victim];
-            var fault = random.Next(4);
-            if (fault == 0 && victims.Count == 1 && !OperatingSystem.IsWindows())
-            {
-                await victim.SignalAsync("STOP");
-                await Task.Delay(random.Next(2500)); // the length of the fault
-                await victim.SignalAsync("CONT");
-                continue;
-            }
-
-            victims.ForEach(fault == 1 ? static process => process.CloseInput() : static process => process.Kill());
-            var exitCodes = await Task.WhenAll(victims.Select(static process => process.ExitAsync()));
-            Assert.True(fault != 1 || exitCodes.All(static code => code == 0), string.Join('\n', victims.Select(static process => process.Errors)));
-            running = [.. running.Except(victims), .. victims.Select(_ => StartWriter())];
+            var (lines, ends) = (victim.Lines, running.ConvertAll(process => process.Lines + batch));
+            await Task.WhenAll(running.Select(process => process.WriteLineAsync($"{batch}")));
+            await victim.LinesAsync(lines + random.Next(1, batch / 2));
+            var stopped = await InjectFaultAsync(faults == 8 ? running : [victim], faults == 8 ? 0 : random.Next(5), random);
+            await Task.WhenAll(running.Zip(ends).Where(run => !stopped.Contains(run.First)).Select(static run => run.First.LinesAsync(run.Second)));
+            running = [.. running.Except(stopped), .. stopped.Select(_ => StartWriter())];
         }
 
-        running.ForEach(static process => process.Kill());
-        await Task.WhenAll(running.Select(static process => process.ExitAsync()));
-        var acknowledged = _started.SelectMany(static process => process.Output.Split('\n').SkipLast(1).Select(Parse)).ToList();
+        await InjectFaultAsync(running, kind: 0, random);
+        var acknowledged = GetAcknowledged();
         var stored = await ReadAsync();
 
         TestContext.Current.TestOutputHelper?.WriteLine($"{acknowledged.Count} writes and {faults} faults in {watch.Elapsed.TotalSeconds:F0} s");
-        Assert.InRange(acknowledged.Count, writes, int.MaxValue);
+        Assert.InRange(faults, 15, 30); // more rounds mean that many writes have failed
         Assert.Empty(acknowledged.Except(stored));
         Assert.Equal(stored.Count, stored.Distinct().Count());
     }
@@ -71,6 +60,7 @@ public sealed class MachineDirectoryTests : IAsyncDisposable
     public async Task The_cli_inspects_and_changes_the_data_and_resets_it_only_when_it_is_unused()
     {
         var writer = StartWriter();
+        await WriteAsync(writer, 1);
         await writer.ErrorsContainAsync("stores its data in");
         var path = writer.Errors.Split('\'')[1];
         string[] network = ["--network", _name, "--reach", "this-machine"];
@@ -91,6 +81,34 @@ public sealed class MachineDirectoryTests : IAsyncDisposable
     }
 
     private static long Parse(string text) => long.Parse(text, CultureInfo.InvariantCulture);
+
+    private static async Task WriteAsync(ToolProcess writer, int count)
+    {
+        var end = writer.Lines + count;
+        await writer.WriteLineAsync($"{count}");
+        await writer.LinesAsync(end);
+    }
+
+    /// <summary>Kills (kinds 0 and 1), pauses (2 and 3) or stops the processes, and returns those that have exited.</summary>
+    private static async Task<List<ToolProcess>> InjectFaultAsync(List<ToolProcess> victims, int kind, Random random)
+    {
+        if (kind is 2 or 3 && !OperatingSystem.IsWindows())
+        {
+            await victims[0].SignalAsync("STOP");
+            await Task.Delay(random.Next(2500)); // the length of the fault
+            await victims[0].SignalAsync("CONT");
+            return [];
+        }
+
+        victims.ForEach(kind == 4 ? static process => process.CloseInput() : static process => process.Kill());
+        var exitCodes = await Task.WhenAll(victims.Select(static process => process.ExitAsync()));
+        Assert.True(kind != 4 || exitCodes is [0], victims[0].Errors);
+        return victims;
+    }
+
+    // The last line of a killed process may be incomplete.
+    private List<long> GetAcknowledged() =>
+        [.. _started.SelectMany(static process => process.Output.Split('\n').SkipLast(1).Select(Parse)).Where(static number => number > 0)];
 
     private ToolProcess StartWriter()
     {

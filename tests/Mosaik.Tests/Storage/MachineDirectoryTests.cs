@@ -164,6 +164,93 @@ public sealed class MachineDirectoryTests : IDisposable
     });
 
     [Fact]
+    public void A_database_continues_after_a_kill() => _world.Run(async () =>
+    {
+        var (holder, node) = (await StartAsync(), await StartAsync());
+        var first = holder.Collections.Database("main", static schema => new Shop(schema));
+        await first.TransactAsync(t => t.Set(first.Stock, "tea", 1));
+        var second = node.Collections.Database("main", static schema => new Shop(schema));
+        await second.When.Online();
+        Kill(holder);
+
+        await second.TransactAsync(t => t.Set(second.Stock, "tea", t.Find(second.Stock, "tea")!.Value + 1));
+        Assert.Equal(2, (await second.Stock.GetAsync("tea"))?.Value);
+    });
+
+    [Fact]
+    public void Two_processes_migrate_a_stored_collection() => _world.Run(async () =>
+    {
+        var old = await StartAsync();
+        await old.Collections.Map<string, int>("stock").SetAsync("tea", 1);
+        await old.DisposeAsync();
+
+        var options = new CollectionOptions { Migration = CollectionMigration.FromMap<string, int, string>("stock", static count => $"{count} box") };
+        Network[] nodes = [await StartAsync(), await StartAsync()];
+        foreach (var map in Array.ConvertAll(nodes, node => node.Collections.Map<string, string>("stock-2", options)))
+        {
+            await map.When.Online().WaitAsync(TimeSpan.FromSeconds(30));
+            Assert.Equal("1 box", (await map.GetAsync("tea")).Value);
+        }
+    });
+
+    [Fact]
+    public void Two_processes_migrate_a_stored_state_machine() => _world.Run(async () =>
+    {
+        var (old, key) = (await StartAsync(), GroupKey.FromSecret(Key));
+        var sum = old.Groups.Join(key, new Sum("v1"));
+        await sum.When.Online();
+        await sum.ExecuteAsync(5);
+        await old.DisposeAsync();
+
+        var options = new GroupOptions { Migration = GroupMigration.From(static () => new Sum("v1"), static (Sum source) => 2 * source.State) };
+        Network[] nodes = [await StartAsync(), await StartAsync()];
+        foreach (var group in Array.ConvertAll(nodes, node => node.Groups.Join(key, new Sum("v2"), options)))
+        {
+            await group.When.Online().WaitAsync(TimeSpan.FromSeconds(60));
+            Assert.Equal(10, (await group.QueryAsync(default, Consistency.Strong)).Result);
+        }
+    });
+
+    [Fact]
+    public void A_renamed_property_is_refused_after_a_restart() => _world.Run(async () =>
+    {
+        var options = new CollectionOptions { Format = DatumFormat.Json() };
+        var first = await StartAsync();
+        await first.Collections.Vec<Old.Person>("people", options).PushBackAsync(new("Ann"));
+        await first.DisposeAsync();
+
+        var renamed = await StartAsync();
+        var error = await Assert.ThrowsAnyAsync<MosaikException>(async () => await renamed.Collections.Vec<Person>("people", options).PushBackAsync(new("Bob")));
+        Assert.Contains("FullName", error.Message, StringComparison.OrdinalIgnoreCase);
+        Assert.Equal(0, _processes[renamed].LockCount);
+        await (await StartAsync()).Collections.Vec<Old.Person>("people", options).PushBackAsync(new("Cleo"));
+    });
+
+    [Fact]
+    public void A_node_without_settings_joins_a_cluster_as_a_learner() => _world.Run(async () =>
+    {
+        var server = await StartAsync(new() { Replicas = 1, Key = Key, Disk = new() { Disk = new FakeDisk(RandomSource.Cryptographic).Root } });
+        var notes = Notes(server);
+        await notes.PushBackAsync("a");
+        var node = await StartAsync(new() { Key = Key });
+
+        await Notes(node).PushBackAsync("b");
+        Assert.Equal(["a", "b"], notes);
+        Assert.Equal(0, _processes[node].LockCount);
+    });
+
+    [Fact, Slow]
+    public void The_quota_limits_the_directory() => _world.Run(async () =>
+    {
+        var notes = Notes(await StartAsync(new() { DiskQuota = "64MiB" }));
+        await Assert.ThrowsAsync<QuotaExceededException>(async () =>
+        {
+            for (var i = 0; i < 128; i++)
+                await notes.PushBackAsync(new string('a', 512 << 10));
+        });
+    });
+
+    [Fact]
     public void A_majority_of_any_size_works_with_one_process() => _world.Run(async () =>
     {
         var node = await StartAsync();
@@ -230,5 +317,28 @@ public sealed class MachineDirectoryTests : IDisposable
     {
         _processes[node].Kill();
         _world.Kill(node);
+    }
+
+    public sealed record Person(string FullName);
+
+    public static class Old
+    {
+        public sealed record Person(string Name);
+    }
+
+    private sealed class Shop(DatabaseSchema schema) : Database(schema)
+    {
+        public Table<string, int> Stock { get; } = schema.Table<string, int>("stock");
+    }
+
+    private sealed class Sum(string version) : IStateMachine<int, Unit, int>, ISnapshotable<int>
+    {
+        public int State { get; set; }
+
+        public UniqueId Signature => UniqueId.From(version);
+
+        public void Apply(int command, in ApplyContext context) => State += command;
+
+        public int Query(Unit query) => State;
     }
 }
