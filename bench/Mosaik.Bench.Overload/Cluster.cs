@@ -24,7 +24,7 @@ internal sealed class Cluster : IAsyncDisposable
             builder.Logging.AddConsole(static console => console.LogToStandardErrorThreshold = LogLevel.Trace)
                 .SetMinimumLevel(LogLevel.None).AddFilter("Mosaik", LogLevel.Warning);
             builder.Services
-                .AddMosaik("overload", static options => options with { Replicas = Size, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] })
+                .AddMosaik("overload", static options => OpenNode.Configure(options) with { Replicas = Size, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] })
                 .AddRateLimits(TimeSpan.FromSeconds(3), static group => group with { Safety = Safety.Majority(Size) });
             _hosts.Add(builder.Build());
             await _hosts[^1].StartAsync();

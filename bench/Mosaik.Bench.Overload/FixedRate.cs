@@ -64,7 +64,7 @@ internal sealed class FixedRate
     {
         List<Func<int, Task>> nodes = [];
         while (nodes.Count < NodeCount)
-            nodes.Add(Open(world, workload, await world.StartAsync("shop", new NetworkOptions { Replicas = NodeCount, ResourceProbe = new FixedHeap(48) })));
+            nodes.Add(Open(world, workload, await world.StartAsync("shop", new() { RustCompatible = true, Replicas = NodeCount, ResourceProbe = new FixedHeap(48) })));
         await world.DelayAsync(TimeSpan.FromSeconds(15));
         world.Links.Default = world.Links.Default with { Bandwidth = 1_000_000 };
         for (int tick = 0, sent = 0; tick < (warmUpSeconds + seconds) * TicksPerSecond; tick++)

@@ -8,7 +8,7 @@ if (args is not [var name])
     return 64;
 }
 
-await using var network = await Network.StartAsync(name, new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)] });
+await using var network = await OpenNode.StartAsync(name, new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)] });
 Console.WriteLine($"address {network.Local.Address}");
 
 // Reading the console blocks, so it must not occupy one of the pool's few threads.

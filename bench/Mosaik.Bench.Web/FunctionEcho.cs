@@ -22,14 +22,14 @@ internal sealed class FunctionEcho : EchoNode
 
     protected override async Task<NodeReady> ServeAsync(NodeStart start)
     {
-        _network = await Network.StartAsync("bench", new NetworkOptions { BindAddresses = [IPEndPoint.Parse(start.Address)] });
+        _network = await OpenNode.StartAsync("bench", new NetworkOptions { BindAddresses = [IPEndPoint.Parse(start.Address)] });
         _handler = _network.Functions.Serve(Echo, static (request, _) => ValueTask.FromResult(request));
         return new NodeReady(start.Address, _network.Local.Id.ToString());
     }
 
     protected override async Task<Func<byte[], ValueTask<byte[]>>> ConnectAsync(NodeStart server)
     {
-        _network = await Network.StartAsync("bench", new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)], Peers = [$"{server.Key}@{server.Address}"] });
+        _network = await OpenNode.StartAsync("bench", new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)], Peers = [$"{server.Key}@{server.Address}"] });
         var caller = _network.Functions.Caller(Echo);
         return request => caller.CallAsync(request);
     }

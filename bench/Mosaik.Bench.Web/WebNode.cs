@@ -19,7 +19,7 @@ internal static class WebNode
         return builder;
     }
 
-    public static MosaikBuilder AddNode(IServiceCollection services, NodeStart start) => services.AddMosaik("bench", options => options with
+    public static MosaikBuilder AddNode(IServiceCollection services, NodeStart start) => services.AddMosaik("bench", options => OpenNode.Configure(options) with
     {
         SecretKey = SecretKey.FromText(start.Address),
         BindAddresses = [IPEndPoint.Parse(start.Address)],

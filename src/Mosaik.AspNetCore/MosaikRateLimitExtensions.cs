@@ -42,7 +42,7 @@ public static class MosaikRateLimitExtensions
             var group = services.GetRequiredService<Group<Take, Unit, int, Decision>>(); // Take is the command that requests permits
             var batcher = new PermitBatcher(group, timeout, time, logger);
             batcher.Start(group);
-            return new MosaikRateLimits(batcher, logger);
+            return new MosaikRateLimits(batcher);
         });
         mosaik.Services.PostConfigure<RateLimiterOptions>(AddRetryAfter);
         // A shared limiter rejects the middleware's synchronous attempt, so the middleware tries all limiters again asynchronously. The

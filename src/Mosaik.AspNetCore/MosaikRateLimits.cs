@@ -1,10 +1,7 @@
 using System.Buffers.Binary;
-using System.Collections.Concurrent;
-using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Threading.RateLimiting;
-using Microsoft.Extensions.Logging;
 using Mosaik.AspNetCore.RateLimits;
 using Mosaik.AspNetCore.RateLimits.Protocol;
 using Mosaik.Primitives;
@@ -20,21 +17,11 @@ namespace Mosaik.AspNetCore;
 /// <see cref="RateLimiter.AcquireAsync"/> grants permits: <see cref="RateLimiter.AttemptAcquire"/> cannot wait for the
 /// other servers, so it fails. <c>QueueLimit</c> applies per server, and <c>AutoReplenishment</c> is ignored.
 /// </remarks>
-public sealed partial class MosaikRateLimits
+public sealed class MosaikRateLimits
 {
-    private const int MaxTrackedLimits = 1024;
-
     private readonly PermitBatcher _batcher;
-    private readonly ILogger _logger;
 
-    // These two dictionaries serve only WarnIfDuplicate, which detects unnamed ASP.NET Core policies that share permits by accident.
-    // For each unnamed limit, the options factory that first created it. Null means that the warning has already been logged.
-    private readonly ConcurrentDictionary<Limit, MethodInfo?> _factories = new();
-
-    // The recently created limiters of unnamed policies.
-    private readonly ConcurrentDictionary<BucketKey, SharedLimiter> _recentLimiters = new();
-
-    internal MosaikRateLimits(PermitBatcher batcher, ILogger logger) => (_batcher, _logger) = (batcher, logger);
+    internal MosaikRateLimits(PermitBatcher batcher) => _batcher = batcher;
 
     /// <summary>
     /// Creates a shared token bucket limiter. Tokens are replenished evenly, at <c>TokensPerPeriod</c> per
@@ -82,8 +69,7 @@ public sealed partial class MosaikRateLimits
     {
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(name);
-        var isUnnamedPolicy = name.Length == 0 && optionsFactory is not null; // only ASP.NET Core policies pass a factory
-        if (isUnnamedPolicy && _batcher.Context.Policy.IsStrict) // a strict node rejects the settings that other nodes only warn about
+        if (name.Length == 0 && optionsFactory is not null) // only ASP.NET Core policies pass a factory
         {
             throw new ArgumentException(
                 "A shared rate limit must have a name, because unnamed policies with equal options share their permits. "
@@ -97,10 +83,7 @@ public sealed partial class MosaikRateLimits
         var text = FormattableString.Invariant($"{(int)limit.Kind} {limit.Permits} {limit.Period} {limit.Parts} {name.Length} {name}{key}");
         var hash = UniqueId.Hash(MemoryMarshal.AsBytes(text.AsSpan()));
         var bucket = new BucketKey(BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()), BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()[8..]));
-        var limiter = new SharedLimiter(_batcher, bucket, limit, rule.Queue);
-        if (name.Length == 0 && optionsFactory is not null)
-            WarnIfDuplicate(limit, optionsFactory.Method, bucket, limiter);
-        return limiter;
+        return new SharedLimiter(_batcher, bucket, limit, rule.Queue);
     }
 
     private static int ValidatePositive(int value, [CallerArgumentExpression(nameof(value))] string name = "") =>
@@ -118,30 +101,5 @@ public sealed partial class MosaikRateLimits
         if (limit > 0 && order != QueueProcessingOrder.OldestFirst)
             throw new ArgumentException("options.QueueProcessingOrder must be OldestFirst for a shared rate limit.", nameof(order));
         return limit;
-    }
-
-    [LoggerMessage(7552, LogLevel.Warning,
-        "Two unnamed rate limits with {Permits} permits have identical options, so they share their permits for each partition key. "
-        + "Name each limit, as in GetFixedWindowLimiter(context, key, factory, name: \"login\"). Use the same name if they should share permits.", EventName = "Alike")]
-    private static partial void DuplicateLimits(ILogger logger, int permits);
-
-    /// <summary>
-    /// Warns if two policies share permits because neither passed a limit name. ASP.NET Core does not pass the policy name to a partition,
-    /// so this class cannot separate the policies automatically.
-    /// </summary>
-    private void WarnIfDuplicate(Limit limit, MethodInfo optionsFactory, BucketKey bucket, SharedLimiter limiter)
-    {
-        // Policies added by a loop or a helper method have the same factory. Detect them by finding two live limiters for the same bucket.
-        var hasDuplicate = _recentLimiters.TryGetValue(bucket, out var otherLimiter) && !otherLimiter.IsDisposed;
-        if (_recentLimiters.Count >= MaxTrackedLimits)
-            _recentLimiters.Clear();
-        _recentLimiters[bucket] = limiter;
-
-        // A different factory indicates another policy. Only the thread that replaces the first factory with null logs the warning.
-        if (!_factories.TryGetValue(limit, out var firstFactory) && _factories.Count < MaxTrackedLimits)
-            firstFactory = _factories.GetOrAdd(limit, optionsFactory);
-        var isFromAnotherPolicy = firstFactory != optionsFactory || hasDuplicate;
-        if (firstFactory is not null && isFromAnotherPolicy && _factories.TryUpdate(limit, newValue: null, firstFactory))
-            DuplicateLimits(_logger, limit.Permits);
     }
 }

@@ -43,7 +43,7 @@ internal sealed class CommandContext(Network network, ILoggerFactory logging, Pa
         try
         {
             using var logging = Cli.Logging.Create(settings.LogLevel, settings.QuietCategories);
-            var options = settings.Options with
+            var options = settings.GetStartOptions() with
             {
                 DefaultName = $"{GetTopLevelName(parseResult.CommandResult.Command)}@{Environment.MachineName}",
                 OnlineTimeout = TimeSpan.Zero, // an unreachable relay must not delay direct connections
@@ -61,6 +61,10 @@ internal sealed class CommandContext(Network network, ILoggerFactory logging, Pa
             if (settings.InterruptedBeforeText is { } completionText)
                 throw new ToolException($"interrupted before {completionText}");
             return ExitCode.Success;
+        }
+        catch (MosaikConfigurationException error) when (error.UnmetRules != Allowances.None)
+        {
+            throw new ToolException(NodeSettings.DescribeUnmetRules(error.UnmetRules));
         }
         catch (MosaikConfigurationException error) when (error.Message.Contains(DataDirectoryOptionName, StringComparison.Ordinal))
         {

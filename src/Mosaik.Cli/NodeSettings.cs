@@ -10,6 +10,9 @@ namespace Mosaik.Cli;
 /// <summary>The settings of a command's node, read from the command line.</summary>
 internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
 {
+    // A command prints its address for other nodes, explains a timeout itself, waits for its data, and modifies no value that it reads.
+    private const Allowances CommonAllowances = Allowances.NoPeers | Allowances.TemporaryDirectory | Allowances.EarlyReads | Allowances.SharedValues;
+
     public LogLevel LogLevel { get; init; } = LogLevel.Warning;
 
     /// <summary>The log categories that are limited to warnings and errors.</summary>
@@ -24,6 +27,12 @@ internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
     /// </summary>
     public string? InterruptedBeforeText { get; init; }
 
+    /// <summary>
+    /// Whether the command offers something of its own to other nodes, so that the rules for a node that leaves its machine apply. Any
+    /// other command is a client of a network whose nodes have already met those rules, or have been allowed not to.
+    /// </summary>
+    public bool Serves { get; init; }
+
     /// <summary>Reads the options that <see cref="NodeOptions.AddTo"/> has added.</summary>
     public static NodeSettings FromCommandLine(ParseResult parseResult) =>
         new(NetworkId.From(parseResult.GetRequiredValue(NodeOptions.Network)), ReadOptions(parseResult))
@@ -35,7 +44,11 @@ internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
     public static NetworkOptions ReadOptions(ParseResult parseResult) => ReadRelays(parseResult) with
     {
         Reach = parseResult.GetValue(NodeOptions.ReachOption),
-        Allow = Allowances.NoPeers, // a command prints its address for other nodes, and explains a timeout itself
+        RustCompatible = parseResult.GetValue(NodeOptions.RustCompatible),
+        Allow = CommonAllowances,
+        Format = DatumFormat.Postcard, // the encoding of the CLI's own types; a command adopts the format of existing members
+        IsFormatChosen = false,
+        ReportsHealth = false,
         Name = parseResult.GetValue(NodeOptions.Name),
         SecretKey = NodeOptions.Secret.ReadValue(parseResult) is { } secret ? SecretKey.FromText(secret) : null,
         Key = NodeOptions.NetworkKeyOption.ReadValue(parseResult),
@@ -60,8 +73,28 @@ internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
     public static NodeSettings CreateForObserver(ParseResult parseResult)
     {
         var settings = FromCommandLine(parseResult);
-        var options = settings.Options;
+        var options = settings.ApplyReach();
         return settings with { Options = options with { Discovery = options.Discovery with { IsObserver = options.CanFindPeers } } };
+    }
+
+    /// <summary>Returns the options with which the command's node starts.</summary>
+    public NetworkOptions GetStartOptions() => ApplyReach() with
+    {
+        Allow = Options.Allow | (Serves ? Allowances.None : Allowances.OpenNetwork | Allowances.NoQuorum | Allowances.NoPersistence),
+    };
+
+    /// <summary>Explains the library's refusal of a node in terms of command-line options.</summary>
+    public static string DescribeUnmetRules(Allowances rules)
+    {
+        (Allowances Rule, string Text)[] texts =
+        [
+            (Allowances.OpenNetwork, "--network-key (or MOSAIK_KEY), because anyone who can reach the node could otherwise read and change its data"),
+            (Allowances.NoQuorum, "--safety majority:N, where N is the number of voters, or --safety available, which can lose writes in a partition"),
+            (Allowances.NoPersistence, "--data, because restarts could otherwise lose all data"),
+            (Allowances.NetworkDirectory, "--data on a local disk, because a network file system does not lock and flush files reliably"),
+        ];
+        return $"this node needs {string.Join("; and ", texts.Where(text => rules.HasFlag(text.Rule)).Select(static text => text.Text))}. "
+            + "For a network with Rust nodes, or without a key, pass --rust-compatible";
     }
 
     public NodeSettings WithRttProbes() => this with { Options = Options with { Discovery = Options.Discovery with { RttProbe = RttProbe.Always } } };
@@ -76,6 +109,10 @@ internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
             AnnounceInterval = parseResult.GetValue(NodeOptions.AnnounceInterval) ?? options.AnnounceInterval,
         };
     }
+
+    /// <summary>Unlike a program's node, a command with only a data directory still looks for the other nodes on this machine.</summary>
+    private NetworkOptions ApplyReach() =>
+        SingleNode.IsUnconnected(Options) && Options is { Key: null, Origin.Deployment: null } ? Options with { Reach = Reach.ThisMachine } : Options;
 
     /// <summary>Sets the relays only if the command line chooses them, because <c>--reach</c> supplies their default.</summary>
     private static NetworkOptions ReadRelays(ParseResult parseResult) => parseResult.GetValue(NodeOptions.Relays) switch

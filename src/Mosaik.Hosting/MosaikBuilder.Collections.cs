@@ -82,7 +82,9 @@ public sealed partial class MosaikBuilder
         Func<CollectionOptions, CollectionOptions>? configure,
         Func<NetworkCollections, StoreId, CollectionOptions, T> open)
         where T : CollectionReader =>
-        Add(kind, name, starter => open(starter.Network.Collections, StoreId.From(name), ReadCollectionOptions(starter, name, configure)));
+        Add(
+            kind, name, starter => open(starter.Network.Collections, StoreId.From(name), ReadCollectionOptions(starter, name, configure)),
+            (component, _) => component with { ReadReplication = ReadReplication("Collections", name, configure) });
 
     /// <summary>Reads a collection's options from the configuration, and then applies <paramref name="configure"/>.</summary>
     internal static CollectionOptions ReadCollectionOptions(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
@@ -96,10 +98,8 @@ public sealed partial class MosaikBuilder
         options = Bind(starter, section, options, "IgnoreLateWrites"); // binds the other settings, and does not reject this one as unknown
         options = configure?.Invoke(options) ?? options;
 
-        // Under the strict policy of AddMosaikCluster, collections default to JSON. The exception is a map that holds live settings
-        // (replicated configuration). The configuration provider opens that map in the binary Postcard format, so the application must too.
-        var wouldDefaultToJson = options.Format is null && starter.Options is { Policy.IsStrict: true };
-        if (wouldDefaultToJson && LiveSettings.FindAll(starter.Services).Any(settings => settings.Name == name))
+        // The configuration provider opens a map of live settings (replicated configuration) in postcard, so the application must too.
+        if (options.Format is null && LiveSettings.FindAll(starter.Services).Any(settings => settings.Name == name))
             options = options with { Format = DatumFormat.Postcard };
 
         return options.Migration?.Source.Name is { } source ? options with { MigrationSourceOptions = ReadSourceOptions(starter, source) } : options;

@@ -43,7 +43,7 @@ public sealed partial class MosaikBuilder
                     Services.TryAddSingleton(table.PropertyType, provider => ResolveTable(provider, table.PropertyType)); // AddTable takes precedence
                 }
 
-                return component;
+                return component with { ReadReplication = ReadReplication("Collections", name, configure) };
             });
     }
 

@@ -38,7 +38,7 @@ public sealed partial class MosaikBuilder
             starter => starter.Network.Groups.Join(
                 options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key),
                 machineFactory: () => machine(starter.Services)),
-            WithLeadership);
+            (component, resolve) => DescribeGroup(component, resolve, configure));
 
     /// <summary>
     /// Joins a Raft group whose state machine returns a reply for each command, and registers it as
@@ -59,7 +59,7 @@ public sealed partial class MosaikBuilder
             starter => starter.Network.Groups.Join(
                 options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key),
                 machineFactory: () => machine(starter.Services)),
-            WithLeadership);
+            (component, resolve) => DescribeGroup(component, resolve, configure));
 
     /// <summary>
     /// Joins a group that has no state and is used only for leader election, for example with
@@ -76,12 +76,14 @@ public sealed partial class MosaikBuilder
         "group",
         name,
         starter => starter.Network.Groups.Join(options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key)),
-        WithLeadership);
+        (component, resolve) => DescribeGroup(component, resolve, configure));
 
     /// <summary>Returns a copy of the component that exposes the group's leadership to leader-only services.</summary>
-    private static NodeComponent WithLeadership<TCommand, TQuery, TResult>(
-        NodeComponent component, Func<IServiceProvider, Group<TCommand, TQuery, TResult>> resolveGroup) => component with
+    private static NodeComponent DescribeGroup<TCommand, TQuery, TResult>(
+        NodeComponent component, Func<IServiceProvider, Group<TCommand, TQuery, TResult>> resolveGroup, Func<GroupOptions, GroupOptions>? configure) =>
+        component with
         {
+            ReadReplication = ReadReplication("Groups", component.Name, configure),
             ResolveLeadership = provider =>
             {
                 var group = resolveGroup(provider);
@@ -99,7 +101,7 @@ public sealed partial class MosaikBuilder
     {
         if ((GetGroupSection(starter, name).GetValue("Key", GroupKey.FromSecret, null) ?? key) is { } explicitKey)
             return explicitKey;
-        if (starter.Options is { Key: not null } or { Reach: Reach.ThisMachine })
+        if (starter.Network.Options.Key is not null)
             return GroupKey.FromGroupName(name);
         throw GetGroupSection(starter, name).CreateException(
             "Key", "is missing. Set the same group key on all members (GroupKey.Generate().ToSecretText() creates one), "
@@ -133,11 +135,19 @@ public sealed partial class MosaikBuilder
         where T : ReplicationOptions
     {
         var options = section.Bind(defaults with { Safety = starter.DefaultSafety }, [.. additionalAllowedSettings, "Format"]);
-        var lacksDataDirectory = options.IsStored == true && starter.Options is { DataDirectory: null };
+        var lacksDataDirectory = options.IsStored == true && starter.Options is { DataDirectory: null, UsesMachineDirectory: false };
         if (!lacksDataDirectory || starter.Services.IsDesignTime)
             return options;
         throw section.CreateException("IsStored", $"is true, so {RootSection}:DataDirectory must be set");
     }
+
+    /// <summary>Returns a function that reads a component's options without a node, and therefore without the node's defaults.</summary>
+    private static Func<SettingsSection, ReplicationOptions> ReadReplication<T>(string parent, string name, Func<T, T>? configure)
+        where T : ReplicationOptions, new() => nodeSection =>
+        {
+            var options = nodeSection.GetSection(parent).GetSection(name).Bind(new T(), "Format", "IgnoreLateWrites", "Key");
+            return configure?.Invoke(options) ?? options;
+        };
 
     private static SettingsSection GetGroupSection(NodeStarter starter, string name) => starter.Section.GetSection("Groups").GetSection(name);
 }

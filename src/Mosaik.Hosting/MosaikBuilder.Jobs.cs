@@ -51,18 +51,12 @@ public sealed partial class MosaikBuilder
             foreach (var source in registration.HeaderSources)
                 queue.HeaderSource += headers => source(starter.Services, headers);
             return queue;
-        }, (component, _) => component with { IsClient = IsClient });
+        }, (component, _) => component with { ReadReplication = ReadReplication<WorkQueueOptions>("Collections", name, Configure) });
         var added = _registration.Components[^1]; // the queue, which Add has just appended
         Services.AddSingleton<IHostedService>(provider => new WorkQueueService<T>(provider, _registration, added, registration));
         return registration;
 
         WorkQueueOptions Configure(WorkQueueOptions options) =>
             registration.Configurations.Aggregate(options, static (current, configure) => configure(current) ?? current);
-
-        bool IsClient(IServiceProvider provider)
-        {
-            var section = provider.GetRequiredKeyedService<NodeStarter>(_registration.ServiceKey).Section.GetSection("Collections").GetSection(name);
-            return Configure(section.Bind(new WorkQueueOptions(), "IgnoreLateWrites", "Format")).Role == GroupRole.Client;
-        }
     }
 }

@@ -60,5 +60,5 @@ public sealed partial class MosaikBuilder
                 return configure?.Invoke(configured) ?? configured;
             });
             return open(starter.Network.Collections, StoreId.From(name), options);
-        }, static (component, _) => component with { IsReader = true });
+        }, (component, _) => component with { IsReader = true, ReadReplication = ReadReplication("Collections", name, configure) });
 }

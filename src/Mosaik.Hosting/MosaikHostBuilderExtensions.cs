@@ -18,8 +18,8 @@ public static class MosaikHostBuilderExtensions
     /// <para>In Development, the node listens on loopback, is the only voter, and stores its data in the directory <c>.mosaik</c>. Elsewhere,
     /// the host fails to start without <c>Mosaik:Key</c> and, if the program has replicated data, without <c>Replicas</c>, <c>Peers</c> and
     /// a durable <c>DataDirectory</c>. The setting <c>Mosaik:Allow</c> names deliberate exceptions.</para>
-    /// <para>Values are serialized as JSON, and a local read throws until its collection has loaded. A program that has used
-    /// <c>AddMosaik</c> with the default format must set <c>Mosaik:Format</c> to <c>Postcard</c>.</para>
+    /// <para>Values are serialized as JSON, and a local read throws until its collection has loaded. <c>AddMosaik</c> is the same method
+    /// for a plain service collection.</para>
     /// </remarks>
     /// <example>
     /// <code>builder.AddMosaikCluster("shop").AddTable&lt;string, int&gt;("stock");</code>
@@ -32,8 +32,6 @@ public static class MosaikHostBuilderExtensions
         this IHostApplicationBuilder builder, string? network = null, Func<NetworkOptions, NetworkOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        var mosaik = builder.Services.AddMosaik(network, configure);
-        mosaik.Registration.IsCluster = true;
-        return mosaik;
+        return builder.Services.AddMosaik(network, configure);
     }
 }

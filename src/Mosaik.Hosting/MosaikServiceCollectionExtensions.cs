@@ -13,7 +13,7 @@ public static class MosaikServiceCollectionExtensions
 {
     /// <summary>
     /// Registers a Mosaik node, injected as <see cref="Network"/>. The node starts with the host and leaves its network
-    /// after the host has stopped.
+    /// after the host has stopped. It has the same defaults and rules as with <c>AddMosaikCluster</c>.
     /// </summary>
     /// <remarks>
     /// <para>
@@ -45,8 +45,7 @@ public static class MosaikServiceCollectionExtensions
     /// and its options are read from the <c>Mosaik:Networks:key</c> configuration section.
     /// </summary>
     /// <remarks>
-    /// Beside <c>AddMosaikCluster</c>, the node needs the settings that the safe defaults require, such as its own <c>Key</c> and
-    /// <c>Replicas</c>. It keeps postcard as its default format.
+    /// The node has the same defaults and rules as the default node. It does not inherit <c>Key</c> or <c>Replicas</c>.
     /// </remarks>
     /// <param name="services">The service collection.</param>
     /// <param name="key">The service key that identifies this node in the process.</param>

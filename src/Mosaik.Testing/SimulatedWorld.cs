@@ -40,6 +40,12 @@ public sealed class SimulatedWorld : IDisposable
     /// <summary>Controls latency, loss and partitions between hosts.</summary>
     public SimulatedLinks Links => _transportNetwork.Links;
 
+    /// <summary>The initial value of <see cref="CompleteOptions"/>. The library's own protocol tests replace it.</summary>
+    internal static Func<NetworkOptions, NetworkOptions> DefaultCompletion { get; set; } = CompleteForSimulation;
+
+    /// <summary>Adds the settings that a simulated node does not have to state.</summary>
+    internal Func<NetworkOptions, NetworkOptions> CompleteOptions { get; init; } = DefaultCompletion;
+
     internal long Steps => _scheduler.Steps;
 
     /// <summary>Runs a test in the simulation until the test completes.</summary>
@@ -50,7 +56,8 @@ public sealed class SimulatedWorld : IDisposable
         test, limit ?? DefaultTimeLimit, "the test to complete (the simulation does not wait for other threads or for real-time delays)");
 
     /// <summary>
-    /// Starts a node on its own simulated host. Its seed node is the oldest node that is still running.
+    /// Starts a node on its own simulated host. Its seed node is the oldest node that is still running. The node needs no key, and keeps
+    /// its data in memory unless it has a data directory. Without <see cref="NetworkOptions.Replicas"/>, it uses <c>Safety.Available</c>.
     /// </summary>
     /// <param name="network">The network to join.</param>
     /// <param name="options">
@@ -88,8 +95,7 @@ public sealed class SimulatedWorld : IDisposable
 
         var random = _random.Stream($"node/{_nodes.Count}");
         var clock = SelectClock(options.TimeProvider);
-        if (options.HasSafeDefaults && SingleNode.IsRequested(options)) // the simulated transport would hide this request
-            options = SingleNode.Isolate(options with { Random = random }) with { BindAddresses = [], AddressDirectory = null };
+        options = CompleteOptions(options with { Random = random });
         var seedNode = _nodes
             .Where(node => !options.Policy.IsSoleNode && !node.Groups.Context.Policy.IsSoleNode)
             .Where(node => node.NetworkId == network && !_crashedNodes.Contains(node) && !node.Local.Termination.IsCancellationRequested)
@@ -106,9 +112,7 @@ public sealed class SimulatedWorld : IDisposable
                     : options.Discovery with { BootstrapPeers = [seedNode.Local.Address] },
                 TimeProvider = clock,
                 Scheduler = _scheduler,
-                Random = random,
                 TransportFactory = CreateTransport,
-                Allow = options.Allow | Allowances.NoPeers | (options.Reach == Reach.ThisMachine ? Allowances.OpenNetwork : Allowances.None),
 
                 // The application's options may enable features that reach the real network. Disable them.
                 Reach = Reach.Configured,
@@ -125,6 +129,19 @@ public sealed class SimulatedWorld : IDisposable
         if (clock != Time)
             _nodesWithCustomClock.Add(node);
         return node;
+    }
+
+    /// <summary>
+    /// A simulated node has no attacker and no machine directory, and finds its peers through the world. It therefore needs no settings. A
+    /// single node must still meet no other node, which the simulated transport would hide from the rules.
+    /// </summary>
+    internal static NetworkOptions CompleteForSimulation(NetworkOptions options)
+    {
+        options = options with { Origin = new(), Allow = options.Allow | Allowances.NoPeers | Allowances.TemporaryDirectory };
+        var hasStorage = options.DataDirectory is not null || (options.Replicas == 1 && options.Allow.HasFlag(Allowances.NoPersistence));
+        return hasStorage && SingleNode.KeepOnMachine(options) is { Policy.IsSoleNode: true } single
+            ? single with { BindAddresses = [], AddressDirectory = null }
+            : options with { Allow = options.Allow | Allowances.OpenNetwork | Allowances.NoQuorum | Allowances.NoPersistence };
     }
 
     private static bool IsCloudUrl(string? url) =>

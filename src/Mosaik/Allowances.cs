@@ -13,10 +13,10 @@ public enum Allowances
     /// <summary>The node may run without a network key.</summary>
     OpenNetwork = 1,
 
-    /// <summary>The node may run without <see cref="NetworkOptions.Replicas"/>, so a network partition can lose acknowledged writes.</summary>
+    /// <summary>The node may run without <see cref="NetworkOptions.Replicas"/>. Its objects then default to <c>Safety.Available</c>, which can lose writes.</summary>
     NoQuorum = 2,
 
-    /// <summary>The node may run without a data directory.</summary>
+    /// <summary>The node may run without a data directory. Without other settings, it is a single node that keeps its data in memory, as a test needs.</summary>
     NoPersistence = 4,
 
     /// <summary>The node may run without a way to find peers, and does not warn about that.</summary>
@@ -28,7 +28,7 @@ public enum Allowances
     /// <summary>The data directory may be on a network file system, such as NFS or SMB.</summary>
     NetworkDirectory = 32,
 
-    /// <summary>A state machine may lack snapshots, so that its log grows without bound.</summary>
+    /// <summary>A state machine may lack snapshots, and the node does not warn that its log grows without bound.</summary>
     NoSnapshots = 64,
 
     /// <summary>A local read may return incomplete data before its collection has been online.</summary>

@@ -7,21 +7,41 @@ using Mosaik.Networking;
 namespace Mosaik;
 
 /// <summary>
-/// The safe defaults of <c>AddMosaikCluster</c> and <see cref="NetworkOptions.SafeDefaults"/> (docs/guides/hosting.md#safe-defaults): finds the
-/// settings without which a cluster would be open to attackers or could lose data.
+/// The rules that apply to every node, however it is started (docs/guides/hosting.md#safe-defaults). They find the settings without which
+/// a cluster would be open to attackers or could lose data.
 /// </summary>
 /// <remarks>
-/// Each requirement has an allowance: a flag in <see cref="NetworkOptions.Allow"/> that accepts the risk. For a hosted node, the messages
-/// name the keys of its configuration section instead of properties.
+/// Each rule is named by its allowance: the flag in <see cref="NetworkOptions.Allow"/> that accepts the risk. For a hosted node, the
+/// messages name the keys of its configuration section instead of properties.
 /// </remarks>
-internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted, bool isDevelopment, string section = "Mosaik")
+internal sealed class ClusterRequirements(NetworkOptions options)
 {
-    private readonly string _prefix = isHosted ? $"{section}:" : $"{nameof(NetworkOptions)}.";
-    private readonly string? _fileSystem = isDevelopment || options.DataDirectory is null ? null : FindFileSystem(options.DataDirectory);
-    private readonly (string Text, bool HasBackup)? _backupRisk = isDevelopment ? null : FindBackupRisk(options);
+    /// <summary>The rules for a node that stores data. Streams, functions and caches need none of them.</summary>
+    public const Allowances StorageRules = Allowances.NoQuorum | Allowances.NoPeers | DiskRules;
 
-    /// <summary>Whether the settings meet all requirements for groups whose data must survive restarts.</summary>
-    public bool AllowsDurableGroups => FindProblems(hasDurableGroups: true).All(problem => options.Allow.HasFlag(problem.Allowance));
+    private const Allowances DiskRules = Allowances.NoPersistence | Allowances.TemporaryDirectory | Allowances.NetworkDirectory | Allowances.DevelopmentBackup;
+
+    private readonly StartOrigin _origin = options.Origin;
+    private readonly string _prefix = options.Origin.Section is { } section ? $"{section}:" : $"{nameof(NetworkOptions)}.";
+    private readonly string? _fileSystem = options.Origin.IsDevelopment || options.DataDirectory is null ? null : FindFileSystem(options.DataDirectory);
+    private readonly (string Text, bool HasBackup)? _backupRisk = options.Origin.IsDevelopment ? null : FindBackupRisk(options);
+
+    /// <summary>Completes and checks the options without touching a file, and returns them with the policy for the node's groups.</summary>
+    /// <exception cref="MosaikConfigurationException">A required setting is missing. The message lists all missing settings.</exception>
+    public static NetworkOptions Apply(NetworkOptions options) => new ClusterRequirements(SingleNode.KeepOnMachine(options)).Apply();
+
+    /// <summary>Returns the storage rules that apply to an object. An object needs no allowance for a choice that its own options make.</summary>
+    public static Allowances GetStorageRules(ReplicationOptions replication, bool isReader)
+    {
+        if (replication.Role == GroupRole.Client) // a client of a work queue has no data
+            return Allowances.None;
+        var rules = replication.IsStored == false ? StorageRules & ~DiskRules : StorageRules;
+        if (isReader) // a reader neither writes nor votes, so it cannot lose writes or data
+            rules &= ~(Allowances.NoQuorum | Allowances.NoPersistence);
+        if (!replication.IsSafetySet || ReferenceEquals(replication.Safety, Safety.Fallback))
+            return rules;
+        return rules & ~(replication.Safety == Safety.Available ? Allowances.NoQuorum | Allowances.NoPeers | Allowances.NoPersistence : Allowances.NoQuorum);
+    }
 
     /// <summary>Returns the allowance that is required to put the data directory on this file system.</summary>
     public static Allowances GetRequiredAllowance(string? fileSystem) => fileSystem switch
@@ -47,57 +67,80 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
             $"Set {section}:ClusterId on all replicas to the cluster id that 'mosaik status' shows.");
     }
 
-    /// <summary>Whether a group is deliberately kept in memory and without a quorum, as the counters of rate limits are.</summary>
-    public static bool IsVolatile(string? group) => group == "rate-limits";
-
-    /// <summary>Checks the options, and returns them with the policy for the node's groups.</summary>
-    /// <param name="hasDurableGroups">Whether the node is already known to open a group whose data must survive restarts.</param>
-    /// <exception cref="MosaikConfigurationException">A required setting is missing. The message lists all missing settings.</exception>
-    public NetworkOptions Apply(bool hasDurableGroups)
+    /// <summary>Returns a finding if the node knows a Rust node, although its defaults are not those of Rust nodes.</summary>
+    public static IEnumerable<Finding> FindRustPeers(Network node)
     {
-        Check(hasDurableGroups);
+        if (!node.Discovery.Catalog.Peers.Any(static peer => peer.Entry.IsRustPeer))
+            yield break;
+        yield return new Finding(
+            "rust-peers", FindingLevel.Degraded, "The network has Rust nodes, but RustCompatible is not set.",
+            "Rust nodes use postcard and Safety.Available, which are not the defaults of this node.",
+            "Rust nodes do not join this node's groups and collections, and do not receive its streams, unless their options select both.",
+            "Set Mosaik:RustCompatible (NetworkOptions.RustCompatible) to true on all .NET nodes.");
+    }
+
+    private NetworkOptions Apply()
+    {
+        // Finding the rules of the host's objects runs the application's callbacks an extra time, so it is done only if a rule is unmet.
+        if (FindUnmet(StorageRules | Allowances.OpenNetwork) is [_, ..])
+            Check(Allowances.OpenNetwork | (_origin.FindStorageRules?.Invoke() ?? Allowances.None));
         return options with
         {
-            ProductionSection = isDevelopment ? null : section,
-            AdjustBackup = backup => options.AdjustBackup(backup with { ChecksMount = !isDevelopment, DataDirectory = options.DataDirectory, DestinationRisk = _backupRisk?.Text }),
+            AdjustBackup = backup =>
+                options.AdjustBackup(backup with { ChecksMount = !_origin.IsDevelopment, DataDirectory = options.DataDirectory, DestinationRisk = _backupRisk?.Text }),
             Policy = options.Policy with
             {
-                IsStrict = true, // rejects risky configurations instead of warning about them
-                RejectsEarlyReads = !options.Allow.HasFlag(Allowances.EarlyReads),
-                CopiesMutableValues = !options.Allow.HasFlag(Allowances.SharedValues),
-                PrepareGroup = CheckGroup,
+                AllowsEarlyReads = options.Allow.HasFlag(Allowances.EarlyReads),
+                AllowsSharedValues = options.Allow.HasFlag(Allowances.SharedValues),
+                AllowsLongLogs = options.Allow.HasFlag(Allowances.NoSnapshots),
+                PrepareGroup = group => CheckGroup(options.Policy.PrepareGroup?.Invoke(group) ?? group),
             },
         };
     }
 
     /// <summary>The application can open groups at any time, so each group is checked when the node joins it.</summary>
-    private GroupOptions CheckGroup(GroupOptions group, IStateSync? sync)
+    private GroupOptions CheckGroup(GroupOptions group)
     {
-        Check(hasDurableGroups: !IsVolatile(group.Name), GetExemptions(group));
+        Check(GetStorageRules(group, group.IsReader));
         group.Tickets.ThrowIfUnsafe();
-        OptionCheck.Require(
-            sync is not LogReplaySync || options.Allow.HasFlag(Allowances.NoSnapshots), "StateSync",
-            $"of the group \"{group.Name}\" must be SnapshotSync, which implementing ISnapshotable<TState> selects. Otherwise the log grows "
-            + $"without bound. If the group already has data, add the snapshots with GroupOptions.Migration, or add NoSnapshots to {_prefix}Allow");
         return group;
     }
 
-    /// <summary>Throws one exception that lists all unmet requirements, so that a deployment does not have to fail once for each.</summary>
-    private void Check(bool hasDurableGroups, Allowances exemptions = Allowances.None)
+    /// <summary>Throws one exception that lists all unmet rules, so that a deployment does not have to fail once for each.</summary>
+    private void Check(Allowances rules)
     {
-        var problems = FindProblems(hasDurableGroups).Where(problem => !(options.Allow | exemptions).HasFlag(problem.Allowance)).ToList();
-        if (problems.Count == 0)
+        if (FindUnmet(rules) is not [_, ..] problems)
             return;
-        throw new MosaikConfigurationException(_prefix[..^1], string.Join(Environment.NewLine, [
-            "cannot run safely with these settings:",
-            .. problems.Select(problem => $"- {_prefix}{problem.Text}. [{problem.Allowance}]"),
-            $"To accept a risk deliberately, add the name in brackets to {_prefix}Allow"
-                + (isHosted && !isDevelopment ? ". To run one local node without settings, set DOTNET_ENVIRONMENT=Development" : ""),
-        ]));
+        List<string> lines = ["cannot run safely with these settings:", .. problems.Select(Format)];
+
+        // Without a host, the node cannot know at its start whether it will store anything.
+        if (_origin.FindStorageRules is null && rules == Allowances.OpenNetwork && FindUnmet(StorageRules) is [_, ..] laterProblems)
+            lines.AddRange(["If the node opens a collection, database, queue, lock or group, these rules apply too:", .. laterProblems.Select(Format)]);
+        if (_origin.Deployment is { } deployment && options.Replicas is null && (SingleNode.IsUnconnected(options) || options.Reach == Reach.ThisMachine))
+            lines.Add($"The node does not fall back to this machine, because {deployment}, and each replica would then have its own data.");
+        if (problems.Exists(static problem => problem.Rule == Allowances.OpenNetwork))
+            lines.Add($"For a network with Rust nodes, set {_prefix}{nameof(options.RustCompatible)} to true instead.");
+        lines.Add($"To accept a risk deliberately, add the name in brackets to {_prefix}Allow"
+            + (_origin is { Section: not null, IsDevelopment: false, Deployment: not null } ? ". To run one local node without settings, set DOTNET_ENVIRONMENT=Development" : ""));
+        throw new MosaikConfigurationException(_prefix[..^1], string.Join(Environment.NewLine, lines))
+        {
+            UnmetRules = problems.Aggregate(Allowances.None, static (all, problem) => all | problem.Rule),
+        };
+
+        string Format((Allowances Rule, string Text) problem) => $"- {_prefix}{problem.Text}. [{problem.Rule}]";
     }
 
-    /// <summary>A reader neither writes nor votes, so it cannot lose writes or data.</summary>
-    private static Allowances GetExemptions(GroupOptions group) => group.IsReader ? Allowances.NoQuorum | Allowances.NoPersistence : Allowances.None;
+    private List<(Allowances Rule, string Text)> FindUnmet(Allowances rules)
+    {
+        rules &= ~options.Allow;
+        if (options.RustCompatible) // Rust nodes can prove no key, and have neither a fixed quorum nor a disk
+            rules &= ~(Allowances.OpenNetwork | Allowances.NoQuorum | Allowances.NoPersistence);
+        if (options is { RustCompatible: true, Replicas: null }) // the default is then Available, which also works without peers
+            rules &= ~Allowances.NoPeers;
+        if (options.UsesMachineDirectory)
+            rules &= ~(Allowances.NoQuorum | Allowances.NoPeers | Allowances.NoPersistence);
+        return [.. FindProblems().Where(problem => rules.HasFlag(problem.Rule))];
+    }
 
     /// <summary>Returns why the backup directory will not last, and whether it already holds a backup.</summary>
     private static (string Text, bool HasBackup)? FindBackupRisk(NetworkOptions options)
@@ -145,18 +188,17 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
         }
     }
 
-    private IEnumerable<(Allowances Allowance, string Text)> FindProblems(bool hasDurableGroups)
+    private IEnumerable<(Allowances Rule, string Text)> FindProblems()
     {
-        if (options is { Key: null, Reach: not Reach.ThisMachine } && !isDevelopment)
+        // A developer's local replicas do not leave their machine.
+        if (options is { Key: null, Reach: not Reach.ThisMachine } && !(_origin.IsDevelopment && options.ListensOnlyOnLoopback && !options.SearchesByName))
         {
             yield return (Allowances.OpenNetwork,
                 "Key is missing, so anyone who can reach the node could read and change its data. Give all replicas the same result of 'openssl rand -hex 32'"
-                + (SingleNode.IsRequested(options with { Replicas = options.Replicas ?? 1 }) ? ", or set Replicas to 1 for a single node that meets no other node" : ""));
+                + (SingleNode.IsUnconnected(options) && options.Replicas is null ? ", or set Replicas to 1 for a single node that meets no other node" : ""));
         }
 
-        if (!hasDurableGroups)
-            yield break;
-        if (isDevelopment && options.Backup is { } backupUrl && !backupUrl.StartsWith("file:", StringComparison.OrdinalIgnoreCase))
+        if (_origin.IsDevelopment && options.Backup is { } backupUrl && !backupUrl.StartsWith("file:", StringComparison.OrdinalIgnoreCase))
         {
             yield return (Allowances.DevelopmentBackup,
                 "Backup names a remote store in Development, so test data could enter the production backup. Move the setting to appsettings.Production.json");
@@ -166,15 +208,20 @@ internal sealed class ClusterRequirements(NetworkOptions options, bool isHosted,
         if (_backupRisk is (var backupRisk, HasBackup: false))
             yield return (Allowances.TemporaryDirectory, $"Backup {backupRisk}. Choose a separate volume that all replicas share, or an object store");
         if (options.Replicas is null)
-            yield return (Allowances.NoQuorum, "Replicas is missing, so a network partition could lose writes. Set the number of voters: usually 3, or 1 for a single process");
+        {
+            yield return (Allowances.NoQuorum,
+                "Replicas is missing, so a network partition could lose writes. Set the number of voters: usually 3, or 1 for a single process. "
+                + "If nodes have stored data without Replicas, stop all of them first, and they convert it at their next start. "
+                + "To run without a quorum instead, set Safety to Available on each object");
+        }
 
         // In Development, a replica with a Listen address may be the seed node of the other replicas.
-        var mayBeSeedNode = isDevelopment && options.BindAddresses.Count > 0;
+        var mayBeSeedNode = _origin.IsDevelopment && options.BindAddresses.Count > 0;
         if (options.Replicas != 1 && !options.CanFindPeers && !mayBeSeedNode)
         {
             yield return (Allowances.NoPeers,
                 "Peers is missing, so the replicas cannot find each other. Set it to dns:NAME:7001, and set "
-                + $"{_prefix}{(isHosted ? "Listen" : nameof(options.BindAddresses))} to 0.0.0.0:7001. Alternatively, set {_prefix}Reach");
+                + $"{_prefix}{(_origin.Section is null ? nameof(options.BindAddresses) : "Listen")} to 0.0.0.0:7001. Alternatively, set {_prefix}Reach");
         }
 
         if (options.DataDirectory is null)

@@ -241,7 +241,6 @@ public sealed partial class Network
         {
             Options = _options.Streams,
             IsFormatChosen = _options.IsFormatChosen,
-            RejectsUnsafeTicketValidators = _options.Groups.Policy.IsStrict,
             DefaultFormat = _options.Format,
             DefaultLagPolicy = _options.RustCompatible || _options.Streams.EmulatesRust ? LagPolicy.Disconnect : LagPolicy.SlowProducer,
             Metrics = new StreamMetrics(MosaikDiagnostics.GetMeter(_options.MeterFactory), NetworkId),
@@ -260,7 +259,6 @@ public sealed partial class Network
         _functions = new NetworkFunctions(new FunctionsSubsystem(new FunctionsContext(subsystem, CreateLogger("Functions"))
         {
             DefaultFormat = _options.Format,
-            RejectsUnsafeTicketValidators = _options.Groups.Policy.IsStrict,
             UsesReadYourWrites = _options.Groups.Policy.UsesReadYourWrites,
             Meter = MosaikDiagnostics.GetMeter(_options.MeterFactory),
             Budget = Groups.Context.Budget,
@@ -291,7 +289,9 @@ public sealed partial class Network
             WaitForPeers = _options.WaitForPeers,
             VoteHandoverTimeout = _options.ShutdownTimeout * VoteHandoverFraction, // how long a stopping voter waits to be replaced
             QuorumHoldTime = _options.QuorumHoldTime,
-            DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : _options.UsesMachineDirectory ? Safety.ThisMachine : Safety.Available,
+            DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas)
+                : _options.UsesMachineDirectory ? Safety.ThisMachine
+                : _options.RustCompatible ? Safety.Available : Safety.Fallback,
             Meter = MosaikDiagnostics.GetMeter(_options.MeterFactory),
         };
         AddStorage(context, isSimulated);
@@ -319,10 +319,7 @@ public sealed partial class Network
         if (_options.Replicas == 1 || _options.Allow.HasFlag(Allowances.NoPeers) || Discovery.Driver.IsolationCause is null)
             return;
 
-        // The health reporter logs findings itself. A program without a logger would hang silently, so it gets this one warning anyway.
-        var logger = reportsHealth ? NullLogger.Instance : CreateLogger("Discovery");
-        if (_loggers is null && UsesSystemSockets)
-            logger = StandardErrorLogger.Instance;
+        var logger = reportsHealth ? NullLogger.Instance : CreateLogger("Discovery"); // the health reporter logs findings itself
         var mayBeSeed = _options.BindAddresses.Any(static endPoint => endPoint.Port != 0);
         var reporter = new IsolationReporter(Discovery.Driver, Streams, Groups, logger, mayBeSeed);
         _ = Local.Findings.Register(reporter.GetFindings);
@@ -339,9 +336,11 @@ public sealed partial class Network
         _monitor = new NetworkMonitor(
             Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
         _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold)); // findings are self-diagnosed health problems
-        if (_options.ProductionSection is { } section)
-            _ = Local.Findings.Register(() => ClusterRequirements.FindMissingSettings(this, section));
-        var reportsHealth = _options.ReportsHealth || _options.PrometheusEndpoint is not null;
+        if (_options is { Origin.IsDevelopment: false, UsesMachineDirectory: false, ReportsHealth: not false })
+            _ = Local.Findings.Register(() => ClusterRequirements.FindMissingSettings(this, _options.Origin.Section ?? "Mosaik"));
+        if (_options is { RustCompatible: false, ReportsHealth: not false })
+            _ = Local.Findings.Register(() => ClusterRequirements.FindRustPeers(this));
+        var reportsHealth = _options.ReportsHealth != false || _options.PrometheusEndpoint is not null;
         AddIsolationReporter(reportsHealth);
         var healthExchange = reportsHealth ? new HealthExchange(Local) : null;
         if (healthExchange is not null)

@@ -111,6 +111,9 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     /// </summary>
     public IPEndPoint? PrometheusEndpoint => _metricsEndpoint?.LocalEndPoint;
 
+    /// <summary>The node's options, as the rules for all nodes have completed them.</summary>
+    internal NetworkOptions Options => _options;
+
     /// <summary>Provides typed publish/subscribe streams and broadcasts.</summary>
     public NetworkStreams Streams =>
         _streams ?? throw new InvalidOperationException("This node was started without streams.");
@@ -161,17 +164,20 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
 
     /// <summary>Starts a node, and waits up to <see cref="NetworkOptions.OnlineTimeout"/> for it to come online.</summary>
     /// <param name="networkId">The network's id, or its name, which is hashed into an id.</param>
-    /// <param name="options">The node's options, or only its <see cref="Reach"/>. With null, the node does not look for other nodes.</param>
+    /// <param name="options">
+    /// The node's options, or only its <see cref="Reach"/>. With null, the node stays on this machine, where it
+    /// meets the same user's other processes and keeps its data.
+    /// </param>
     /// <param name="cancellationToken">A token that cancels the start and stops the partly started node.</param>
     /// <returns>The running node.</returns>
-    /// <exception cref="MosaikConfigurationException">An option is invalid. Nothing was started.</exception>
+    /// <exception cref="MosaikConfigurationException">An option is invalid, or a required option is missing. Nothing was started.</exception>
     /// <exception cref="NetworkBindException">An address cannot be bound.</exception>
     /// <exception cref="StorageException">The data directory cannot be read or written.</exception>
     /// <exception cref="MetricsEndpointException">The Prometheus endpoint cannot be opened.</exception>
     /// <example>
     /// All processes that run this line on one machine find each other:
     /// <code>
-    /// await using var network = await Network.StartAsync("shop", Reach.ThisMachine);
+    /// await using var network = await Network.StartAsync("shop");
     /// </code>
     /// </example>
     public static ValueTask<Network> StartAsync(
@@ -190,12 +196,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         if (networkId == NetworkId.From(""))
             throw new MosaikConfigurationException(nameof(networkId), "must not be an empty string; pass the name of the network");
         options.Validate();
-        if (options is { HasSafeDefaults: true, Policy.IsStrict: false }) // otherwise the host has applied them
-        {
-            options = SingleNode.IsRequested(options) ? SingleNode.Isolate(options) : options;
-            options = new ClusterRequirements(options, isHosted: false, isDevelopment: false).Apply(hasDurableGroups: false);
-        }
-
+        options = ClusterRequirements.Apply(options);
         cancellationToken.ThrowIfCancellationRequested();
         var network = await CreateAsync(networkId, options).ConfigureAwait(false);
         try
@@ -222,8 +223,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         options = options with
         {
             Key = options.Key ?? rendezvous?.UserKey,
-            Policy = options.Policy with { AllowsSharedValues = options.Allow.HasFlag(Allowances.SharedValues) },
-            LoggerFactory = options.LoggerFactory ?? (options is { Reach: Reach.Configured, HasSafeDefaults: false } ? null : StandardErrorLogger.Instance),
+            LoggerFactory = options.LoggerFactory ?? StandardErrorLogger.Instance,
         };
         var metrics = options.PrometheusEndpoint is { } endPoint
             ? MetricsEndpoint.Open(endPoint, networkId, options.WaitForPrometheusEndpoint)
@@ -307,8 +307,6 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
 
         if (_metricsEndpoint is { IsListening: false })
             NetworkLog.MetricsPortTaken(_logger, _metricsEndpoint.LocalEndPoint);
-        if (_options is { Reach: Reach.Internet, Key: null, ReportsHealth: false } && !_options.Allow.HasFlag(Allowances.OpenNetwork))
-            DiscoveryLog.OpenToInternet(_logger); // a node that reports its health is hosted, and the host has its own warning
         WriteAddressFile();
         NetworkLog.Started(_logger, NetworkId, Local.Id, string.Join(", ", Local.Address.Addresses));
         if (_options.Scheduler == TaskScheduler.Default)

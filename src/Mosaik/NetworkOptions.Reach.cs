@@ -12,7 +12,8 @@ public sealed partial record NetworkOptions
 
     /// <summary>
     /// Where the node looks for other nodes that have the same network name: on this machine, on the local network, or on the internet. The
-    /// value changes the defaults of other options. The default is <see cref="Reach.Configured"/>, which changes none.
+    /// value changes the defaults of other options. With the default, <see cref="Reach.Configured"/>, a node without any network
+    /// settings stays on this machine.
     /// </summary>
     public Reach Reach { get; init; }
 
@@ -24,6 +25,10 @@ public sealed partial record NetworkOptions
 
     /// <summary>Whether the options give the node any way to find a peer.</summary>
     internal bool CanFindPeers => SearchesByName || Peers.Count > 0 || Discovery.BootstrapPeers.Length > 0;
+
+    /// <summary>Whether no other host can connect to the node.</summary>
+    internal bool ListensOnlyOnLoopback =>
+        this is { BindAddresses.Count: > 0, Relay.Urls.Count: 0 } && BindAddresses.All(static endPoint => IPAddress.IsLoopback(endPoint.Address));
 
     internal bool UsesSystemSockets => this is { TransportFactory: null, SocketFactory: null, RelayOnly: false };
 

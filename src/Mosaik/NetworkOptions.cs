@@ -36,9 +36,9 @@ public sealed partial record NetworkOptions
 
     /// <summary>
     /// The network key: a pre-shared secret of at least 16 characters that must be hard to guess and the same on all
-    /// nodes. Both sides of every connection prove that they have it before any other data is exchanged. With null (the
-    /// default), anyone who knows the network's name and a node's address can join. Rust nodes can join only networks
-    /// without a key.
+    /// nodes. Both sides of every connection prove that they have it before any other data is exchanged. A node that leaves its
+    /// machine is refused without a key, unless it has <see cref="RustCompatible"/> or <see cref="Allowances.OpenNetwork"/>. With null
+    /// (the default), a node that stays on its machine uses a key that only its user can read.
     /// </summary>
     public string? Key { get; init; }
 
@@ -50,8 +50,8 @@ public sealed partial record NetworkOptions
 
     /// <summary>
     /// The number of voters. Groups and collections without an explicit <see cref="Safety"/> use <see cref="Safety.Majority(int)"/> with
-    /// this number. Set the same value on all nodes; the value can be changed later. Null (the default) selects
-    /// <see cref="Safety.Available"/> instead.
+    /// this number. Set the same value on all nodes; the value can be changed later. With null (the default), a node that stays on its machine has one
+    /// voter, and any other node refuses groups and collections that do not choose their own safety mode.
     /// </summary>
     public int? Replicas { get; init; }
 
@@ -97,18 +97,23 @@ public sealed partial record NetworkOptions
 
     /// <summary>
     /// The serialization format for the application's collections, caches, streams, broadcasts and groups, unless their
-    /// own options specify one. The default is <see cref="DatumFormat.Postcard"/>. It must be the same on all nodes,
-    /// and it does not affect the internal data of the library and its integration packages.
+    /// own options specify one. The default is JSON, or <see cref="DatumFormat.Postcard"/> with <see cref="RustCompatible"/>. It must be
+    /// the same on all nodes, and it does not affect the internal data of the library and its integration packages.
     /// </summary>
-    public DatumFormat Format { get; init => (field, IsFormatChosen) = (value, true); } = DatumFormat.Postcard;
+    public DatumFormat Format
+    {
+        get => IsFormatChosen || field is not null ? field! : RustCompatible ? DatumFormat.Postcard : DatumFormat.Json(); // Validate rejects a chosen null
+        init => (field, IsFormatChosen) = (value, true);
+    }
 
     /// <summary>Whether the application has set <see cref="Format"/>. Code that copies or presets the format must set this property afterwards.</summary>
     internal bool IsFormatChosen { get; init; }
 
     /// <summary>
     /// The directory in which the node persists its identity, groups and collections. It must be on a local file system
-    /// and must not be shared with another node. It is created if it does not exist. Null (the default) keeps all state
-    /// in memory.
+    /// and must not be shared with another node. It is created if it does not exist. With null (the default), a node that
+    /// stays on its machine uses a directory in the user's home, and any other node refuses to store data. A node that has this setting and
+    /// no network settings is a single node, which meets no other node.
     /// </summary>
     /// <remarks>
     /// In a quorum-based safety mode, a write is acknowledged after it has been flushed to disk (fsync). With <c>Safety.Available</c>, a
@@ -151,7 +156,7 @@ public sealed partial record NetworkOptions
 
     /// <summary>
     /// The local UDP addresses to listen on. All of them are bound. Empty (the default) means all interfaces, on a port
-    /// that the operating system chooses. With <see cref="Reach.ThisMachine"/>, the default is 127.0.0.1.
+    /// that the operating system chooses. A node that stays on its machine listens only on 127.0.0.1.
     /// </summary>
     public IReadOnlyList<IPEndPoint> BindAddresses { get => Reach == Reach.ThisMachine && field is [] ? [new(IPAddress.Loopback, 0)] : field; init; } = [];
 
@@ -240,8 +245,7 @@ public sealed partial record NetworkOptions
     public RandomSource Random { get; init; } = RandomSource.Cryptographic;
 
     /// <summary>
-    /// The factory for the node's loggers. With null (the default), a node with a <see cref="Reach"/> or <see cref="SafeDefaults"/> writes its
-    /// warnings and errors to standard error. Other nodes write only one warning there: that they wait for a peer and have no way to find one.
+    /// The factory for the node's loggers. With null (the default), the node writes its warnings and errors to standard error.
     /// </summary>
     public ILoggerFactory? LoggerFactory { get; init; }
 
@@ -324,8 +328,8 @@ public sealed partial record NetworkOptions
     /// <summary>Replaces the probe for closed ports, for tests whose nodes have no sockets.</summary>
     internal Func<IPEndPoint, CancellationToken, Task<bool>>? PortProbe { get; init; }
 
-    /// <summary>Whether the node evaluates the network's health in the background, for its log and its metrics. The host and the safe defaults set it.</summary>
-    internal bool ReportsHealth { get; init; }
+    /// <summary>Whether the node evaluates the network's health in the background, for its log and its metrics. Null means that it does.</summary>
+    internal bool? ReportsHealth { get; init; }
 
     /// <summary>How long a job may run before the status reports it. Tests shorten this time.</summary>
     internal TimeSpan HungJobThreshold { get; init; } = TimeSpan.FromHours(1);
@@ -370,7 +374,7 @@ public sealed partial record NetworkOptions
     {
         OptionCheck.RequireValidName(Name, $"{nameof(NetworkOptions)}.{nameof(Name)}");
         if (DataDirectory is { } path && (string.IsNullOrWhiteSpace(path) || path.Contains('\0', StringComparison.Ordinal)))
-            throw CreateOptionException(nameof(DataDirectory), "must be a valid path, or null to keep all state in memory");
+            throw CreateOptionException(nameof(DataDirectory), "must be a valid path, or null");
         ThrowIfNull(Relay, nameof(Relay));
         ThrowIfNull(BindAddresses, nameof(BindAddresses));
         ThrowIfNull(Discovery, nameof(Discovery));

@@ -6,7 +6,10 @@ namespace Mosaik;
 /// </summary>
 public enum Reach
 {
-    /// <summary>The node uses only the seed nodes and the discovery methods that its other options name. This is the default.</summary>
+    /// <summary>
+    /// The node uses only the seed nodes and the discovery methods that its other options name. This is the default. A node without any
+    /// network or storage settings behaves as with <see cref="ThisMachine"/>.
+    /// </summary>
     Configured,
 
     /// <summary>
@@ -17,13 +20,13 @@ public enum Reach
 
     /// <summary>
     /// The node finds the nodes on the local network through multicast DNS (<see cref="NetworkOptions.Mdns"/>), and the same user's nodes on
-    /// this machine even without a network. Without a <see cref="NetworkOptions.Key"/>, anyone on the local network who knows the name can join.
+    /// this machine even without a network. The node needs a <see cref="NetworkOptions.Key"/>.
     /// </summary>
     LocalNetwork,
 
     /// <summary>
     /// The node finds nodes anywhere through the public DHT and relays, unless <see cref="NetworkOptions.DhtNodes"/> and
-    /// <see cref="NetworkOptions.Relay"/> name others. Without a <see cref="NetworkOptions.Key"/>, anyone who knows the name can join.
+    /// <see cref="NetworkOptions.Relay"/> name others. The node needs a <see cref="NetworkOptions.Key"/>.
     /// </summary>
     Internet,
 }

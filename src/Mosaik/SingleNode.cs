@@ -4,21 +4,30 @@ using Mosaik.Primitives;
 namespace Mosaik;
 
 /// <summary>
-/// Completes the options of a single node: one voter without network settings, which must not meet any other node
-/// (docs/guides/hosting.md#a-single-node). The node listens only on loopback, and has a new network key for each run.
+/// Keeps a node without network settings on its machine (docs/guides/hosting.md#safe-defaults). A single node is one voter that must not
+/// meet any other node. It listens only on loopback, and has a new network key for each run.
 /// </summary>
 internal static class SingleNode
 {
-    /// <summary>Whether the options ask for one voter, and say nothing about how it connects to other nodes.</summary>
-    public static bool IsAlone(NetworkOptions options) =>
-        options is { Replicas: 1, CanFindPeers: false, BindAddresses: [], Relay.Urls: [], TransportFactory: null };
+    /// <summary>Whether the options say nothing about how the node connects to other nodes.</summary>
+    public static bool IsUnconnected(NetworkOptions options) =>
+        options is { CanFindPeers: false, BindAddresses: [], Relay.Urls: [], TransportFactory: null, RustCompatible: false };
 
     /// <summary>
-    /// Whether the safe defaults run a single node outside Development. A node with a key or with <see cref="Allowances.OpenNetwork"/> may
-    /// be a seed node, so it keeps listening on all interfaces.
+    /// Completes the options of a node without network settings, and returns all others unchanged. A node with a key or with
+    /// <see cref="Allowances.OpenNetwork"/> may be a seed node, so it listens on all interfaces.
     /// </summary>
-    public static bool IsRequested(NetworkOptions options) =>
-        IsAlone(options) && options is { Key: null, SocketFactory: null } && !options.Allow.HasFlag(Allowances.OpenNetwork);
+    public static NetworkOptions KeepOnMachine(NetworkOptions options)
+    {
+        if (!IsUnconnected(options) || options is not { Key: null, SocketFactory: null } || options.Allow.HasFlag(Allowances.OpenNetwork))
+            return options;
+        if (options is not { Replicas: null, Origin.Deployment: null })
+            return options.Replicas == 1 ? Isolate(options) : options;
+
+        // A node with its own directory, or with none at all, cannot share the machine directory with other processes.
+        var onMachine = options with { Reach = Reach.ThisMachine };
+        return onMachine.UsesMachineDirectory ? onMachine : Isolate(options with { Replicas = 1 });
+    }
 
     public static NetworkOptions Isolate(NetworkOptions options) => options with
     {

@@ -19,7 +19,7 @@ internal static class ContendingMember
             context.Cancel = true;
             terminated.TrySetResult();
         });
-        await using var network = await Network.StartAsync("contention", new NetworkOptions
+        await using var network = await OpenNode.StartAsync("contention", new NetworkOptions
         {
             SecretKey = SecretKey.FromText(name),
             DataDirectory = directory,

@@ -8,7 +8,7 @@ internal static class Forwarder
 {
     public static async Task RunAsync(string networkName, string listen, string peer)
     {
-        await using var network = await Network.StartAsync(networkName, new NetworkOptions { BindAddresses = [IPEndPoint.Parse(listen)], Peers = [peer] });
+        await using var network = await OpenNode.StartAsync(networkName, new NetworkOptions { BindAddresses = [IPEndPoint.Parse(listen)], Peers = [peer] });
         var back = network.Functions.Caller(new FunctionDefinition<string, string, string>("back"));
         await using var front = network.Functions.Serve(new FunctionDefinition<string, string, string>("front"), async (request, call) =>
         {

@@ -64,7 +64,7 @@ var options = GroupOptions.Replicas(int.Parse(args[1], CultureInfo.InvariantCult
         BootstrapDelay = TimeSpan.FromSeconds(1),
     },
 };
-await using var network = await Network.StartAsync(args[0], new NetworkOptions
+await using var network = await OpenNode.StartAsync(args[0], new NetworkOptions
 {
     SecretKey = SecretKey.FromText(args[2]),
     DataDirectory = Environment.GetEnvironmentVariable("MEMBER_DATA"),

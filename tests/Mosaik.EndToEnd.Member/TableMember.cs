@@ -8,7 +8,7 @@ internal static class TableMember
 {
     public static async Task RunAsync(string name, string checkpoint, string[] peers)
     {
-        await using var network = await Network.StartAsync("e2e-table", new NetworkOptions
+        await using var network = await OpenNode.StartAsync("e2e-table", new NetworkOptions
         {
             Replicas = 3,
             DataDirectory = Environment.GetEnvironmentVariable("MEMBER_DATA"),

@@ -9,7 +9,7 @@ using Mosaik.EndToEnd.Service;
 
 var builder = WebApplication.CreateSlimBuilder(args);
 builder.Logging.AddSimpleConsole(static o => o.SingleLine = true).SetMinimumLevel(LogLevel.Warning).AddFilter("Mosaik.Groups", LogLevel.Information);
-var mosaik = builder.Services.AddMosaik("deployed")
+var mosaik = builder.Services.AddMosaik("deployed", OpenNode.Configure)
     .AddMap<int, string>("items")
     .AddGroup("ledger", static _ => new Ledger());
 mosaik.AddAccounts(builder.Configuration["AccountRelease"]);

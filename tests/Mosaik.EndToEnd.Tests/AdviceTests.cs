@@ -24,7 +24,7 @@ public sealed partial class AdviceTests
     [Fact]
     public async Task The_advice_of_the_status_removes_only_the_named_consumer_group()
     {
-        await using var node = await Network.StartAsync("e2e-advice", new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)], Replicas = 1 });
+        await using var node = await ProtocolNode.StartAsync("e2e-advice", new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)], Replicas = 1 });
         string[] groups = ["Billing", "Billing & Tax", "--help", "Ann's $HOME"];
         var queue = node.Jobs.WorkQueue<int>("my orders", new() { ConsumerGroups = groups });
         await queue.EnqueueAsync(1);

@@ -10,7 +10,7 @@ public sealed class CallCommandTests
     [Theory, Slow, InlineData(false), InlineData(true)]
     public async Task A_function_is_called_with_JSON_in_either_format(bool isJson)
     {
-        await using var node = await Network.StartAsync(
+        await using var node = await ProtocolNode.StartAsync(
             "calls", new NetworkOptions { Format = isJson ? DatumFormat.Json() : DatumFormat.Postcard, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
         var runs = 0;
         await using var ping = node.Functions.Serve(new FunctionDefinition<ValueTuple, int>("runs"), (_, _) => Volatile.Read(ref runs));

@@ -241,7 +241,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
 
     private async Task<Network> StartAsync(string name, int replicas, bool hasDisk, string[] peers)
     {
-        _nodes.Add(await Network.StartAsync("e2e-cluster", new NetworkOptions
+        _nodes.Add(await ProtocolNode.StartAsync("e2e-cluster", new NetworkOptions
         {
             Name = name,
             Replicas = replicas,

@@ -267,7 +267,7 @@ public sealed class CollectionDataTests : IAsyncLifetime
     private string PathOf(string name) => Path.Combine(_root.FullName, name);
 
     private ValueTask<Network> StartAsync(string directory) =>
-        Network.StartAsync("e2e-data", new NetworkOptions { DataDirectory = PathOf(directory), BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
+        ProtocolNode.StartAsync("e2e-data", new NetworkOptions { DataDirectory = PathOf(directory), BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
 
     private async Task<string> PrintAsync(params string[] words)
     {

@@ -176,7 +176,7 @@ public sealed class DatabaseCommandTests : IAsyncDisposable
 
     private async Task<Network> StartAsync(string name, NetworkOptions? options = null)
     {
-        _nodes.Add(await Network.StartAsync("e2e-database", (options ?? new()) with
+        _nodes.Add(await ProtocolNode.StartAsync("e2e-database", (options ?? new()) with
         {
             Name = name,
             Replicas = 1,

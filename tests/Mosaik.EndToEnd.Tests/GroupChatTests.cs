@@ -93,7 +93,7 @@ public sealed class GroupChatTests
     }
 
     /// <summary>Starts a node with these processes as its seed nodes.</summary>
-    private static ValueTask<Network> ConnectToAsync(params ToolProcess[] chats) => Network.StartAsync(
+    private static ValueTask<Network> ConnectToAsync(params ToolProcess[] chats) => ProtocolNode.StartAsync(
         Lobby, new NetworkOptions { Discovery = new DiscoveryOptions { BootstrapPeers = [.. chats.Select(AddressOf)] } });
 
     private static Task WaitForLineAsync(ToolProcess process, string line) =>

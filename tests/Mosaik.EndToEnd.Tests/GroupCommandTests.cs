@@ -311,7 +311,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         List<Map<string, string>> maps = [];
         foreach (var directory in directories)
         {
-            var network = await Network.StartAsync("vaults", new NetworkOptions
+            var network = await ProtocolNode.StartAsync("vaults", new NetworkOptions
             {
                 SecretKey = _key,
                 DataDirectory = PathOf(directory),

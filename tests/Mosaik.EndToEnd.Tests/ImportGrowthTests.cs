@@ -40,7 +40,7 @@ public sealed class ImportGrowthTests
     [Fact]
     public async Task A_key_counts_once_with_its_growth_over_the_stored_item()
     {
-        await using var node = await Network.StartAsync("e2e-growth", new() { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
+        await using var node = await ProtocolNode.StartAsync("e2e-growth", new() { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
         var map = node.Collections.Map<long, string>("texts", new CollectionOptions { Format = DatumFormat.Postcard, WriteTimeout = BusyMachine.Timeout });
         await map.SetAsync(1, "123456789"); // 10 bytes with its length
         var growth = new ImportGrowth();

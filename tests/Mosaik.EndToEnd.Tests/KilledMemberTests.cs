@@ -30,7 +30,7 @@ public sealed class KilledMemberTests(ITestOutputHelper output) : IAsyncDisposab
     {
         await File.WriteAllBytesAsync(_record, new byte[2 * Messages]);
         var abandoned = Channel.CreateUnbounded<Reading>();
-        await using var network = await Network.StartAsync(
+        await using var network = await ProtocolNode.StartAsync(
             "sharing", new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)], LoggerFactory = NullLoggerFactory.Instance });
         await using var producer = network.Streams.Produce("readings", new ProducerOptions<Reading> { UndeliveredSink = abandoned.Writer });
         await StartMembersAsync(network);

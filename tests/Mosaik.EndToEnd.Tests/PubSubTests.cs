@@ -33,7 +33,7 @@ public sealed class PubSubTests
     [Fact]
     public async Task A_subscriber_prints_json_messages_of_any_type()
     {
-        await using var node = await Network.StartAsync("e2e-json", new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)], SharesStatus = false });
+        await using var node = await ProtocolNode.StartAsync("e2e-json", new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)], SharesStatus = false });
         Assert.Equal("{\"Key\":\"pump\",\"Value\":21.5}\n", await PrintAsync("readings", KeyValuePair.Create("pump", 21.5), DatumFormat.Json()));
         Assert.Equal("[  1,  2]\n", await PrintAsync<int[]>("indented", [1, 2], DatumFormat.Json(new System.Text.Json.JsonSerializerOptions { WriteIndented = true })));
         Assert.Equal("open\n", await PrintAsync("words", "open", DatumFormat.Json()));

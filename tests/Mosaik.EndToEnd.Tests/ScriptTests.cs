@@ -83,7 +83,7 @@ public sealed class ScriptTests
     [Fact, Slow]
     public async Task Invalid_utf8_is_rejected_with_its_line_number_and_earlier_lines_are_delivered()
     {
-        await using var node = await Network.StartAsync("e2e-latin", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
+        await using var node = await ProtocolNode.StartAsync("e2e-latin", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
         await using var lines = node.Streams.Consume<string>("lines");
         await using var publisher = ToolProcess.Mosaik(
             "pub", "-n", "e2e-latin", "-S", "lines", "--text", "-l", "127.0.0.1:0", "-p", node.Local.Address.ToString());
@@ -108,8 +108,8 @@ public sealed class ScriptTests
     [Fact]
     public async Task A_peers_path_is_reported_only_when_it_changes()
     {
-        await using var node = await Network.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
-        await using var other = await Network.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
+        await using var node = await ProtocolNode.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
+        await using var other = await ProtocolNode.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
         await node.SyncWithAsync(other.Local.Address);
         var (changes, peers) = (new Cli.PeerChangeTracker(), node.Discovery.Catalog.Peers);
         Assert.True(Assert.Single(changes.Update(peers, static _ => "relayed")).IsNew);

@@ -44,7 +44,7 @@ public sealed class SecretTests : IDisposable
     public async Task Inspecting_a_network_with_a_key_requires_that_key(string key, bool isRight)
     {
         var name = NetworkId.Random();
-        await using var member = await Network.StartAsync(name, new() { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)], Key = Secret });
+        await using var member = await ProtocolNode.StartAsync(name, new() { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)], Key = Secret });
         string[] command = ["peers", "-n", $"{name}", "-l", "127.0.0.1:0", "-p", $"dns:{member.Local.Address.EndPoints.Single()}", "--json"];
         await using var tool = ToolProcess.Mosaik(new Dictionary<string, string> { ["MOSAIK_KEY"] = key }, [.. command, "--wait", isRight ? "60s" : "1s"]);
         Assert.Equal((isRight ? 0 : 1, isRight), (await tool.ExitAsync(), tool.Output.Contains($"{member.Local.Id}", StringComparison.Ordinal)));

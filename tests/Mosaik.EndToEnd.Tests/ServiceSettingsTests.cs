@@ -16,7 +16,7 @@ public sealed class ServiceSettingsTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         var options = new NetworkOptions { Key = Key, Replicas = 1, DataDirectory = _root.FullName, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
-        _node = await Network.StartAsync("e2e-settings", options);
+        _node = await ProtocolNode.StartAsync("e2e-settings", options);
         var address = _node.Local.Address.EndPoints.First();
         (_variables["Mosaik__Network"], _variables["MOSAIK__KEY"], _variables["Mosaik__Peers__0"]) = ("e2e-settings", Key, $"dns:{address}");
         (_variables["Mosaik__Listen"], _variables["Mosaik__DataDirectory"], _variables["Mosaik__Secret"]) = ($"{address}", _root.FullName, "the replica's identity");

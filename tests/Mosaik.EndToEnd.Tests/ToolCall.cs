@@ -8,6 +8,9 @@ namespace Mosaik.EndToEnd.Tests;
 /// </summary>
 internal sealed record ToolCall(int ExitCode, string Output, string Errors)
 {
+    /// <summary>Each run of the CLI has this switch unless its test sets the variable, because the tests' nodes have no key and no disk.</summary>
+    public const string RustCompatibleVariable = "MOSAIK_RUST_COMPATIBLE";
+
     // The parser builds parts of its commands when they are first needed.
     private static readonly Lock Parser = new();
 
@@ -17,7 +20,7 @@ internal sealed record ToolCall(int ExitCode, string Output, string Errors)
     public static Task<ToolCall> RunAsync(params string[] arguments) => RunAsync([], arguments);
 
     /// <summary>Runs the CLI until it exits.</summary>
-    /// <param name="variables">Its whole environment.</param>
+    /// <param name="variables">Its environment.</param>
     /// <param name="arguments">Its command line.</param>
     /// <param name="isInterrupted">Whether it gets a signal when it writes its first line on stderr, such as its address.</param>
     public static async Task<ToolCall> RunAsync(Dictionary<string, string> variables, string[] arguments, bool isInterrupted = false)
@@ -25,6 +28,8 @@ internal sealed record ToolCall(int ExitCode, string Output, string Errors)
         using var stop = new CancellationTokenSource();
         await using var output = new StringWriter { NewLine = "\n" };
         await using var errors = new Lines(isInterrupted ? stop : null) { NewLine = "\n" };
+        variables = new(variables);
+        variables.TryAdd(RustCompatibleVariable, "true");
         Task<int> run;
         lock (Parser)
             run = Program.RunAsync(arguments, variables, output, errors, stop.Token);

@@ -51,6 +51,7 @@ internal sealed class ToolProcess : IAsyncDisposable
             StandardInputEncoding = Utf8,
             StandardErrorEncoding = Utf8,
         };
+        start.Environment[ToolCall.RustCompatibleVariable] = "true";
         foreach (var (name, value) in environment ?? new Dictionary<string, string>())
             start.Environment[name] = value;
         _process = Process.Start(start) ?? throw new InvalidOperationException($"cannot start {assembly}");

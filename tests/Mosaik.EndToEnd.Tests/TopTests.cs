@@ -161,7 +161,7 @@ public sealed class TopTests
         }
     }
 
-    private static ValueTask<Network> StartAsync(string? name = null) => Network.StartAsync(
+    private static ValueTask<Network> StartAsync(string? name = null) => ProtocolNode.StartAsync(
         NetworkName, new NetworkOptions { Name = name, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] }, TestContext.Current.CancellationToken);
 
     private static string[] Top(string address, params string[] options) =>

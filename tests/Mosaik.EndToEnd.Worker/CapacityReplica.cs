@@ -24,7 +24,7 @@ internal sealed class CapacityReplica(Network node, int valueBytes, int firstId)
         using var listener = new MeterListener { InstrumentPublished = Subscribe };
         listener.SetMeasurementEventCallback<long>((_, bytes, tags, _) => used = tags[^1].Value is "memory" ? bytes : used);
         listener.Start();
-        builder.Services.AddMosaik("capacity");
+        builder.Services.AddMosaik("capacity", OpenNode.Configure);
         using var host = builder.Build();
         await host.StartAsync();
         var replica = new CapacityReplica(host.Services.GetRequiredService<Network>(), builder.Configuration.GetValue<int>("ValueBytes"), builder.Configuration.GetValue<int>("FirstId"));

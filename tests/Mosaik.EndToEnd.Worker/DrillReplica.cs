@@ -22,7 +22,7 @@ internal sealed class DrillReplica(string release)
 
     public async Task RunAsync(HostApplicationBuilder builder)
     {
-        builder.Services.AddMosaik("drill", options => options with
+        builder.Services.AddMosaik("drill", options => OpenNode.Configure(options) with
         {
             TimeProvider = builder.Configuration.GetValue<bool>("ShiftsClock") ? _clock : options.TimeProvider,
             HungJobThreshold = release == "hanging-handler" ? TimeSpan.FromSeconds(6) : options.HungJobThreshold,

@@ -16,7 +16,7 @@ internal sealed class SharingMember(MemoryMappedViewAccessor record) : IStreamHa
         await using var file = new FileStream(recordPath, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
         using var map = MemoryMappedFile.CreateFromFile(file, mapName: null, capacity: 0, MemoryMappedFileAccess.ReadWrite, HandleInheritability.None, leaveOpen: true);
         using var record = map.CreateViewAccessor();
-        builder.Services.AddSingleton(record).AddMosaik("sharing")
+        builder.Services.AddSingleton(record).AddMosaik("sharing", OpenNode.Configure)
             .AddStreamHandler<Reading, SharingMember>("readings", static options => options with { Name = "record", Key = r => r.Key, Concurrency = 4 });
         using var host = builder.Build();
         await host.StartAsync();

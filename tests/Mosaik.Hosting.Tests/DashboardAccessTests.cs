@@ -81,7 +81,7 @@ public sealed class DashboardAccessTests
         builder.WebHost.UseTestServer();
         builder.Logging.ClearProviders();
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Replicas", "1")]);
-        builder.Services.AddAuthorization().AddMosaik("access", Hosts.FastShutdown).AddMap<string, string>("secrets").AddWorkQueue<string>("mail");
+        builder.Services.AddAuthorization().AddProtocolNode("access", Hosts.FastShutdown).AddMap<string, string>("secrets").AddWorkQueue<string>("mail");
         var app = builder.Build();
         map(app);
         await app.StartAsync();

@@ -162,7 +162,7 @@ public sealed class DataBrowserTests
         builder.WebHost.UseTestServer();
         builder.Logging.ClearProviders();
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Replicas", "1")]);
-        builder.Services.AddMosaik("browser", Hosts.FastShutdown).AddMap<int, Person>("people", WithLongTimeout).AddMap<int, int>("hidden").AddPriorityQueue<int, string, bool>("queue", WithLongTimeout)
+        builder.Services.AddProtocolNode("browser", Hosts.FastShutdown).AddMap<int, Person>("people", WithLongTimeout).AddMap<int, int>("hidden").AddPriorityQueue<int, string, bool>("queue", WithLongTimeout)
             .AddMap<string, Person>("json", static options => WithLongTimeout(options) with { Format = DatumFormat.Json() });
         builder.Services.AddAuthorization().AddAuthentication().AddBearerToken();
         var app = builder.Build();

@@ -118,11 +118,12 @@ public sealed class DevelopmentTests : ClusterHosts
     [Fact]
     public void A_remote_backup_needs_an_allowance()
     {
-        var options = new NetworkOptions { Replicas = 1, DataDirectory = Root.FullName, Backup = "s3://bucket/shop" };
-        var error = Assert.Throws<MosaikConfigurationException>(() => new ClusterRequirements(options, isHosted: true, isDevelopment: true).Apply(hasDurableGroups: true));
+        var origin = new StartOrigin { IsDevelopment = true, FindStorageRules = static () => ClusterRequirements.StorageRules };
+        var options = new NetworkOptions { Replicas = 1, DataDirectory = Root.FullName, Backup = "s3://bucket/shop", Origin = origin };
+        var error = Assert.Throws<MosaikConfigurationException>(() => ClusterRequirements.Apply(options));
         Assert.Contains("[DevelopmentBackup]", error.Message, StringComparison.Ordinal);
-        new ClusterRequirements(options with { Allow = Allowances.DevelopmentBackup }, isHosted: true, isDevelopment: true).Apply(hasDurableGroups: true);
-        new ClusterRequirements(options with { Backup = "file:///backups" }, isHosted: true, isDevelopment: true).Apply(hasDurableGroups: true);
+        ClusterRequirements.Apply(options with { Allow = Allowances.DevelopmentBackup });
+        ClusterRequirements.Apply(options with { Backup = "file:///backups" });
     }
 
     [Fact]

@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Mosaik.Groups;
+using Mosaik.Hosting.Driver;
 
 namespace Mosaik.Hosting.Tests;
 
@@ -11,7 +12,7 @@ internal static class Hosts
 {
     public const string GroupKey = "a key that only tests have";
 
-    /// <summary>Builds a host; the settings are <c>key=value</c> below the section <c>Mosaik</c>.</summary>
+    /// <summary>Builds a host whose nodes have the settings of <see cref="ProtocolNode"/>; the settings are <c>key=value</c> below the section <c>Mosaik</c>.</summary>
     public static IHost Build(Action<IServiceCollection> add, params string[] settings)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
@@ -19,8 +20,20 @@ internal static class Hosts
             settings.Prepend("Listen=127.0.0.1:0").Select(s => s.Split('=', 2))
                 .GroupBy(s => s[0], (key, all) => KeyValuePair.Create("Mosaik:" + key, (string?)all.Last()[1])));
         add(builder.Services);
+        UseProtocolSettings(builder.Services);
         return builder.Build();
     }
+
+    /// <summary>Gives the nodes that are registered so far the settings of <see cref="ProtocolNode"/>.</summary>
+    public static void UseProtocolSettings(IServiceCollection services)
+    {
+        foreach (var node in services.Where(static s => s.IsKeyedService).Select(static s => s.KeyedImplementationInstance).OfType<NodeRegistration>())
+            node.Merge(new(node.Key, node.Section, networkName: null, Configure));
+    }
+
+    /// <summary>Calls <c>AddMosaik</c> with the settings of <see cref="ProtocolNode"/>, for a test that builds its own host.</summary>
+    public static MosaikBuilder AddProtocolNode(this IServiceCollection services, string network, Func<NetworkOptions, NetworkOptions>? configure = null) =>
+        services.AddMosaik(network, options => Configure(configure?.Invoke(options) ?? options));
 
     /// <summary>The address of a running host's node, as others give it in <c>Peers</c>.</summary>
     public static string AddressOf(IHost host)
@@ -49,4 +62,6 @@ internal static class Hosts
         await host.StopAsync();
         host.Dispose();
     }
+
+    private static NetworkOptions Configure(NetworkOptions options) => ProtocolNode.Configure(options with { ReportsHealth = true });
 }

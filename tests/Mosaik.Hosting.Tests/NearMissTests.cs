@@ -25,7 +25,7 @@ public sealed class NearMissTests
     [InlineData("""{ "Mosaic": { "Tiles": 3 }, "MOSAIK_LOG": "debug", "Music": { "Key": "C" } }""", null)]
     public async Task A_near_miss_is_named_without_its_value_and_the_host_starts(string json, string? warning)
     {
-        var warnings = await WarningsAsync(json, "127.0.0.1:0");
+        var warnings = await WarningsAsync(json);
 
         if (warning is null)
             Assert.Empty(warnings);
@@ -34,19 +34,13 @@ public sealed class NearMissTests
         Assert.DoesNotContain(warnings, static line => line.Contains("sesame", StringComparison.Ordinal));
     }
 
-    [Theory]
-    [InlineData("{ }", "0.0.0.0:0", true), InlineData("{ }", "", true), InlineData("{ }", "127.0.0.1:0", false)]
-    [InlineData("""{ "Mosaik": { "Key": "sesame sesame sesame" } }""", "0.0.0.0:0", false)]
-    public async Task A_node_that_other_hosts_can_reach_warns_if_it_has_no_key(string json, string listen, bool warns) =>
-        Assert.Equal(warns, (await WarningsAsync(json, listen)).Any(static line => line.Contains("has no network key", StringComparison.Ordinal)));
-
-    private static async Task<string[]> WarningsAsync(string json, string listen)
+    private static async Task<string[]> WarningsAsync(string json)
     {
         using var lines = new CapturedLog();
         using var file = new MemoryStream(Encoding.UTF8.GetBytes(json));
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Configuration.AddConfiguration(new ConfigurationBuilder().AddInMemoryCollection([new("Mosaik:Listen", listen)]).Build()).AddJsonStream(file);
-        builder.Services.AddSingleton<ILoggerProvider>(lines).AddMosaik("shop", Hosts.FastShutdown);
+        builder.Configuration.AddConfiguration(new ConfigurationBuilder().AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0")]).Build()).AddJsonStream(file);
+        builder.Services.AddSingleton<ILoggerProvider>(lines).AddProtocolNode("shop", Hosts.FastShutdown);
         var host = builder.Build();
         await host.StartAsync();
         await Hosts.StopAsync(host);

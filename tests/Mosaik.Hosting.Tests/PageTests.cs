@@ -84,7 +84,7 @@ public sealed class PageTests
     public async Task Dashboard_and_health_check_agree_and_an_open_dashboard_does_not_block_shutdown()
     {
         await using var app = await StartAsync();
-        var other = await Network.StartAsync("page", new NetworkOptions { Name = "audit-1", BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
+        var other = await ProtocolNode.StartAsync("page", new NetworkOptions { Name = "audit-1", BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
         await other.SyncWithAsync(app.Services.GetRequiredService<Network>().Local.Address);
         using var client = app.GetTestClient();
         using var events = new StreamReader(await client.GetStreamAsync("/open/events"));
@@ -117,7 +117,7 @@ public sealed class PageTests
         builder.WebHost.UseTestServer();
         builder.Logging.ClearProviders();
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Name", "web-1")]);
-        builder.Services.AddMosaik("page", Hosts.FastShutdown).AddNetworkHealthCheck();
+        builder.Services.AddProtocolNode("page", Hosts.FastShutdown).AddNetworkHealthCheck();
         builder.Services.AddAuthorization().AddAuthentication().AddBearerToken();
         var app = builder.Build();
         app.MapMosaikUi("/own");

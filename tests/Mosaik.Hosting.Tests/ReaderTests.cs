@@ -20,7 +20,7 @@ public sealed class ReaderTests : ClusterHosts
         await Get<Map<string, int>>(service).SetAsync("apples", 3);
         using var report = await StartAsync(
             "Production",
-            static builder => builder.Services.AddMosaik("shop", Hosts.FastShutdown).AddMapReader<string, int>("stock").AddSetReader<int>("set")
+            static builder => builder.Services.AddProtocolNode("shop", Hosts.FastShutdown).AddMapReader<string, int>("stock").AddSetReader<int>("set")
                 .AddVecReader<int>("vec").AddRegisterReader<int>("register").AddOnceReader<int>("once")
                 .AddPriorityQueueReader<int, int, int>("queue").AddProducer<string>(),
             [.. common, $"Peers={Hosts.AddressOf(service)}"]);

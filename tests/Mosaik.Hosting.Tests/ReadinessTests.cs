@@ -38,7 +38,7 @@ public sealed class ReadinessTests
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Replicas", "1"), new("Mosaik:Peers", Hosts.AddressOf(first))])
             .AddMosaik(configure: static options => options with { AllowBootstrap = false });
-        var mosaik = builder.Services.AddMosaik("shop", Hosts.FastShutdown);
+        var mosaik = builder.Services.AddProtocolNode("shop", Hosts.FastShutdown);
         if (catchesUpBeforeStart)
             mosaik.AddMap<string, string>("settings", static options => options with { AllowBootstrap = false });
         using var second = builder.Build();
@@ -73,7 +73,7 @@ public sealed class ReadinessTests
         builder.WebHost.UseTestServer();
         builder.Configuration.AddInMemoryCollection(
             [new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Replicas", "2"), new("Mosaik:Key", Hosts.GroupKey), new("Mosaik:Peers", Hosts.AddressOf(old))]);
-        builder.Services.AddRouting().AddMosaik("shop", Hosts.FastShutdown).AddMap<string, int>("stock");
+        builder.Services.AddRouting().AddProtocolNode("shop", Hosts.FastShutdown).AddMap<string, int>("stock");
         builder.Services.AddDataProtection().PersistKeysToMosaik(configure: static options => options with { IsStored = false });
         await using var app = builder.Build();
         app.UseMosaikExceptionHandler();

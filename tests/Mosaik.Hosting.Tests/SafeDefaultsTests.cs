@@ -14,7 +14,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Hosting.Tests;
 
-/// <summary>The settings and programs that <c>AddMosaikCluster</c> refuses.</summary>
+/// <summary>The settings and programs that a host refuses.</summary>
 public sealed class SafeDefaultsTests : ClusterHosts
 {
     private const string Key = "Key=a key that only tests have", Listen = "Listen=127.0.0.1:0";
@@ -33,6 +33,78 @@ public sealed class SafeDefaultsTests : ClusterHosts
         var error = await Assert.ThrowsAsync<MosaikConfigurationException>(() =>
             StartAsync("Staging", static builder => AddShop(builder).AddMap<string, int>("stock"), settings.Split(';')));
         Assert.Equal(missing.Split(' '), error.Message.Split("- Mosaik:")[1..].Select(static line => line.Split(' ')[0]));
+    }
+
+    [Theory]
+    [InlineData("", "Key Replicas Peers DataDirectory"), InlineData("DataDirectory=data;Allow=TemporaryDirectory", "Key Replicas Peers")]
+    [InlineData("Reach=ThisMachine", "Replicas DataDirectory")]
+    public async Task Every_form_of_a_host_outside_Development_refuses_to_fall_back_to_its_machine(string settings, string missing)
+    {
+        await AssertRefusedAsync("", static services => services.AddMosaik("shop"));
+        await AssertRefusedAsync("Networks:audit:", static services => services.AddKeyedMosaik("audit"));
+        Assert.Empty(Root.GetFileSystemInfos());
+
+        async Task AssertRefusedAsync(string section, Func<IServiceCollection, MosaikBuilder> add)
+        {
+            var error = await Assert.ThrowsAsync<MosaikConfigurationException>(() => StartAsync(
+                "Production", builder => add(builder.Services).AddMap<string, int>("stock"), [.. settings.Split(';').Select(setting => section + setting)]));
+            Assert.Equal(missing.Split(' '), error.Message.Split($"- Mosaik:{section}")[1..].Select(static line => line.Split(' ')[0]));
+            Assert.Contains("because the environment is Production", error.Message, StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
+    public async Task A_plain_service_collection_stays_on_its_machine()
+    {
+        Assert.SkipWhen(StartOrigin.Code.Deployment is not null, "The tests run on a platform for replicas.");
+        var services = new ServiceCollection().AddMosaik("shop", options => options with { RendezvousLocation = Path.Combine(Root.FullName, "home") }).Services;
+        await using var provider = services.BuildServiceProvider();
+        Assert.True(provider.GetRequiredService<Network>().Options.UsesMachineDirectory);
+    }
+
+    [Fact]
+    public async Task Available_objects_and_readers_need_only_a_key_and_no_name_is_exempt()
+    {
+        using var host = await StartAsync(
+            "Production",
+            static builder => AddShop(builder).AddMap<int, int>("in code", static options => options with { Safety = Safety.Available })
+                .AddSet<int>("configured").AddGroup("elected", static options => options with { Safety = Safety.Available }).AddVecReader<int>("read"),
+            Key, Listen, "Peers=dns:127.0.0.1:9", "Collections:configured:Safety=Available");
+        var error = await Assert.ThrowsAsync<MosaikConfigurationException>(() => StartAsync("Production", static builder => AddShop(builder).AddGroup("rate-limits"), Key, Listen));
+        Assert.Contains("Mosaik:Replicas is missing", error.Message, StringComparison.Ordinal);
+    }
+
+    [Theory, InlineData("Production"), InlineData("Development")]
+    public async Task A_rust_compatible_host_needs_no_other_setting_and_writes_no_file(string environment)
+    {
+        using var host = await StartAsync(environment, static builder => AddShop(builder).AddMap<int, int>("stock"), "RustCompatible=true", Listen);
+        var node = Get<Network>(host);
+        Assert.Equal((Safety.Available, DatumFormat.Postcard, null), (node.Groups.DefaultSafety, node.Groups.Context.DefaultFormat, node.Options.Key));
+        Assert.Empty(Root.GetFileSystemInfos());
+    }
+
+    [Fact]
+    public async Task A_development_node_without_a_key_does_not_leave_its_machine()
+    {
+        var error = await Assert.ThrowsAsync<MosaikConfigurationException>(() => StartAsync("Development", static builder => AddShop(builder), "Listen=0.0.0.0:7001"));
+        Assert.Contains("Mosaik:Key is missing", error.Message, StringComparison.Ordinal);
+        Assert.Empty(Root.GetFileSystemInfos());
+        using var host = await StartAsync("Development", static builder => AddShop(builder), "Peers=dns:127.0.0.1:9", "Replicas=3");
+        Assert.True(Get<Network>(host).Options.ListensOnlyOnLoopback);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task A_development_node_without_persistence_stays_in_memory_unless_it_has_data(bool hasData)
+    {
+        foreach (var allow in hasData ? ["NoSnapshots", "NoPersistence"] : (string[])["NoPersistence"])
+        {
+            using var host = await StartAsync("Development", static builder => AddShop(builder).AddVec<int>("starts"), $"Allow={allow}");
+            await Get<Vec<int>>(host).PushBackAsync(0);
+            Assert.Equal(hasData && allow == "NoPersistence" ? 2 : 1, Get<Vec<int>>(host).Count);
+            await host.StopAsync();
+        }
+
+        Assert.Equal(hasData, Root.GetFileSystemInfos().Length > 0);
     }
 
     [Theory]
@@ -93,16 +165,6 @@ public sealed class SafeDefaultsTests : ClusterHosts
         await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await watch.MoveNextAsync());
     }
 
-    [Fact]
-    public async Task A_program_that_switches_from_AddMosaik_is_told_to_keep_its_format_and_finds_its_data()
-    {
-        await WriteWithAddMosaikAsync();
-        using (await StartAsync("Production", static builder => AddShop(builder).AddMap<string, int>("stock"), OneVoter))
-            await Log.UntilAsync("set Mosaik:Format to Postcard");
-        using var host = await StartAsync("Production", static builder => AddShop(builder).AddMap<string, int>("stock"), [.. OneVoter, "Format=Postcard"]);
-        Assert.Equal(3, (await Get<Map<string, int>>(host).GetAsync("apple")).Value);
-    }
-
     [Theory]
     [InlineData(false, "AffectsReadiness=true", "Secret=new"), InlineData(true, "Secret=old", "Secret=new"), InlineData(true, "Secret=old", "AffectsReadiness=true")]
     public async Task Another_secret_suspends_a_stored_collection(bool isCluster, string before, string after)
@@ -110,7 +172,7 @@ public sealed class SafeDefaultsTests : ClusterHosts
         await WriteWithAddMosaikAsync($"Collections:stock:{before}");
         using var host = await StartAsync(
             "Production", builder => (isCluster ? AddShop(builder) : builder.Services.AddMosaik("shop", Hosts.FastShutdown)).AddMap<string, int>("stock"),
-            [.. OneVoter, "Format=Postcard", $"Collections:stock:{after}"]);
+            [.. OneVoter, $"Collections:stock:{after}"]);
         await Log.UntilAsync("(Secret, tickets");
         Assert.False(Get<Network>(host).CheckReadiness().IsReady);
     }
@@ -130,7 +192,7 @@ public sealed class SafeDefaultsTests : ClusterHosts
     [Fact]
     public async Task A_new_signature_suspends_a_stored_group_unless_it_may_start_empty()
     {
-        string[] settings = [.. OneVoter, "Allow=TemporaryDirectory,NoSnapshots"];
+        string[] settings = OneVoter;
         await AddAsync("v1", settings);
         using (var host = await StartAsync("Production", static builder => AddShop(builder).AddGroup("sum", static _ => new Versioned("v2")), settings))
         {
@@ -168,11 +230,10 @@ public sealed class SafeDefaultsTests : ClusterHosts
     public void Immutability_covers_nested_types(Type type, bool isImmutable) => Assert.Equal(isImmutable, Immutability.IsImmutable(type));
 
     [Fact]
-    public async Task A_state_machine_without_snapshots_needs_an_allowance()
+    public async Task A_state_machine_without_snapshots_needs_no_allowance()
     {
-        var error = await Assert.ThrowsAsync<MosaikConfigurationException>(() => StartAsync("Development", static builder => AddShop(builder).AddGroup("sum", static _ => new Counter())));
-        Assert.Contains("NoSnapshots", error.Message, StringComparison.Ordinal);
-        using var host = await StartAsync("Development", static builder => AddShop(builder).AddGroup("sum", static _ => new Counter()), "Allow=NoSnapshots");
+        using var host = await StartAsync("Development", static builder => AddShop(builder).AddGroup("sum", static _ => new Counter()));
+        Assert.True(Assert.Single(Get<Network>(host).Groups.Drivers).Status.Current.Core.IsOnline);
     }
 
     [Fact]
@@ -210,7 +271,7 @@ public sealed class SafeDefaultsTests : ClusterHosts
     [Fact]
     public async Task A_custom_clock_keeps_the_default_quota()
     {
-        using var host = await StartAsync("Production", static builder => builder.Services.AddMosaik("shop", static options => options with { TimeProvider = new CustomClock() }), Listen);
+        using var host = await StartAsync("Production", static builder => builder.Services.AddMosaik("shop", static options => options with { TimeProvider = new CustomClock() }), Key, Listen);
         Assert.InRange(Get<Network>(host).Groups.Context.Budget.MaxQueueBytes, 1, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
     }
 

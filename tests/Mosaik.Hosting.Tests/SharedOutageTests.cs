@@ -7,8 +7,8 @@ namespace Mosaik.Hosting.Tests;
 /// <summary>Readiness during an outage that affects all replicas alike.</summary>
 public sealed class SharedOutageTests : ClusterHosts
 {
-    [Theory, Slow, InlineData(true, HealthStatus.Degraded), InlineData(false, HealthStatus.Unhealthy)]
-    public async Task The_last_replica_of_a_cluster_stays_in_service_after_the_other_voter_has_left(bool isCluster, HealthStatus expected)
+    [Fact, Slow]
+    public async Task The_last_replica_of_a_cluster_stays_in_service_after_the_other_voter_has_left()
     {
         using var first = await StartReplicaAsync("DataDirectory=first");
         using var second = await StartReplicaAsync("DataDirectory=second", "Peers=" + Hosts.AddressOf(first));
@@ -16,12 +16,12 @@ public sealed class SharedOutageTests : ClusterHosts
         await BusyMachine.UntilAsync(() => network.Groups.Drivers[0].Status.Current.HasSettled);
         await Hosts.StopAsync(second);
         await BusyMachine.UntilAsync(() => network.Groups.Drivers[0].Status.Current.Core.QuorumStatus.LacksQuorum && network.CheckReadiness().IsOutageShared);
-        Assert.Equal(expected, (await Hosts.CheckAsync(first, "ready")).Status);
+        Assert.Equal(HealthStatus.Degraded, (await Hosts.CheckAsync(first, "ready")).Status);
         await Hosts.StopAsync(first);
 
         Task<IHost> StartReplicaAsync(params string[] settings) => StartAsync(
             Environments.Production,
-            builder => (isCluster ? builder.AddMosaikCluster("shop") : builder.Services.AddMosaik("shop")).AddMap<int, int>("stock"),
-            ["Listen=127.0.0.1:0", "Replicas=2", .. isCluster ? ["Allow=OpenNetwork,NoPeers,TemporaryDirectory"] : (string[])[], .. settings]);
+            static builder => builder.AddMosaikCluster("shop").AddMap<int, int>("stock"),
+            ["Listen=127.0.0.1:0", "Replicas=2", "Allow=OpenNetwork,NoPeers,TemporaryDirectory", .. settings]);
     }
 }

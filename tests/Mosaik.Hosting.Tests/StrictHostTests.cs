@@ -33,11 +33,11 @@ public sealed class StrictHostTests : ClusterHosts
     }
 
     [Fact]
-    public async Task A_keyed_node_runs_in_Development_without_settings_and_keeps_its_format()
+    public async Task A_keyed_node_runs_in_Development_without_settings()
     {
         using var host = await StartAsync("Development", static builder => AddAudit(AddShop(builder)).AddMap<int, int>("entries"));
         await Get<Map<int, int>>(host).SetAsync(1, 42);
-        Assert.Equal((Groups.Safety.Majority(1), DatumFormat.Postcard), (GetAudit(host).Groups.DefaultSafety, GetAudit(host).Groups.Context.DefaultFormat));
+        Assert.Equal((Groups.Safety.Majority(1), DatumFormat.Json()), (GetAudit(host).Groups.DefaultSafety, GetAudit(host).Groups.Context.DefaultFormat));
     }
 
     [Fact]
@@ -55,7 +55,7 @@ public sealed class StrictHostTests : ClusterHosts
     {
         using var host = await StartAsync("Production", static builder => AddShop(builder).AddConsumer<int>(), [.. Production[..2], setting]);
         await using var console = await Network.StartAsync(
-            "shop", Hosts.FastShutdown(new() { Key = Production[0][4..], Peers = [Hosts.AddressOf(host)], BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] }));
+            "shop", Hosts.FastShutdown(new() { Key = Production[0][4..], Format = DatumFormat.Postcard, Peers = [Hosts.AddressOf(host)], BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] }));
         var producer = console.Streams.Produce<int>();
         await BusyMachine.UntilAsync(() => producer.Consumers.Count == 1);
     }

@@ -8,22 +8,22 @@ using Mosaik.Streams;
 
 namespace Mosaik.Hosting.Tests;
 
-/// <summary>A release that replaces <c>AddMosaik</c> with <c>AddMosaikCluster</c>, and its rollback.</summary>
+/// <summary>A release that moves from postcard to the default format, and its rollback.</summary>
 public sealed class SwitchingTests : ClusterHosts
 {
     [Theory]
     [InlineData("cache", false), InlineData("stream", false), InlineData("cache", true)]
     public async Task Another_format_is_reported_and_halts_the_update_unless_it_was_chosen(string kind, bool isChosen)
     {
-        using var old = await StartReleaseAsync(isCluster: false, Add);
-        using var next = await StartReleaseAsync(isCluster: true, Add, [$"Peers={Hosts.AddressOf(old)}", .. isChosen ? ["Format=Json"] : (string[])[]]);
+        using var old = await StartReleaseAsync(isPostcard: true, Add);
+        using var next = await StartReleaseAsync(isPostcard: false, Add, [$"Peers={Hosts.AddressOf(old)}", .. isChosen ? ["Format=Json"] : (string[])[]]);
         var node = Get<Network>(next);
         await BusyMachine.UntilAsync(() => HasMismatch() && IsHalted() != isChosen);
         await (kind == "cache" ? Get<Cache<string, Sale>>(old).DisposeAsync() : Get<Producer<Sale>>(old).DisposeAsync());
         await BusyMachine.UntilAsync(() => !HasMismatch());
         Assert.False(IsHalted());
 
-        using var rolledBack = await StartReleaseAsync(isCluster: false, Add, $"Peers={Hosts.AddressOf(next)}");
+        using var rolledBack = await StartReleaseAsync(isPostcard: true, Add, $"Peers={Hosts.AddressOf(next)}");
         await BusyMachine.UntilAsync(HasMismatch);
         Assert.False(IsHalted());
 
@@ -35,7 +35,7 @@ public sealed class SwitchingTests : ClusterHosts
     [Fact]
     public async Task A_cluster_without_a_data_directory_reports_a_missing_cluster_id()
     {
-        using var host = await StartReleaseAsync(isCluster: true, static mosaik => mosaik.AddMap<string, int>("stock"), "Replicas=1", "Allow=NoPersistence");
+        using var host = await StartReleaseAsync(isPostcard: false, static mosaik => mosaik.AddMap<string, int>("stock"), "Replicas=1", "Allow=NoPersistence");
         await BusyMachine.UntilAsync(() => Get<Network>(host).Local.Findings.GetFindings().Any(static finding => finding.Code == "cluster-id-missing"));
     }
 
@@ -45,14 +45,14 @@ public sealed class SwitchingTests : ClusterHosts
     {
         string[] settings = ["Replicas=1", "DataDirectory=data", "Allow=TemporaryDirectory"];
         string cookie;
-        using (var old = await StartReleaseAsync(isCluster: false, Add, settings))
+        using (var old = await StartReleaseAsync(isPostcard: true, Add, settings))
         {
             await Get<Table<string, int>>(old).SetAsync("apple", 3);
             await Get<WorkQueue<string>>(old).EnqueueAsync("hello", new JobOptions { Id = "first" });
             cookie = Get<IDataProtectionProvider>(old).CreateProtector("cookies").Protect("ann");
         }
 
-        using var next = await StartReleaseAsync(isCluster: true, Add, [.. settings, setting]);
+        using var next = await StartReleaseAsync(isPostcard: false, Add, [.. settings, setting]);
         Assert.Equal(3, (await Get<Table<string, int>>(next).GetAsync("apple"))?.Value);
         Assert.Equal(JobState.Waiting, (await Get<WorkQueue<string>>(next).GetStatusAsync("first"))?.State);
         Assert.Equal("ann", Get<IDataProtectionProvider>(next).CreateProtector("cookies").Unprotect(cookie));
@@ -76,7 +76,7 @@ public sealed class SwitchingTests : ClusterHosts
         await BusyMachine.UntilAsync(() => Get<IConfiguration>(host)["Greeting"] == "hello");
     }
 
-    private Task<IHost> StartReleaseAsync(bool isCluster, Action<MosaikBuilder> add, params string[] settings) => StartAsync(
-        "Production", builder => add(isCluster ? AddShop(builder) : builder.Services.AddMosaik("shop", Hosts.FastShutdown)),
-        ["Key=a key that only tests have", "Listen=127.0.0.1:0", .. settings]);
+    private Task<IHost> StartReleaseAsync(bool isPostcard, Action<MosaikBuilder> add, params string[] settings) => StartAsync(
+        "Production", builder => add(AddShop(builder)),
+        ["Key=a key that only tests have", "Listen=127.0.0.1:0", $"RustCompatible={isPostcard}", .. settings]);
 }

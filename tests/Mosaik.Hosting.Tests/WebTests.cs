@@ -90,7 +90,7 @@ public sealed class WebTests : IDisposable
         builder.WebHost.UseTestServer();
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Groups:counter:Safety", safety)]);
         builder.Services.AddRouting().AddSingleton<ILoggerProvider>(_lines)
-            .AddMosaik("shop", Hosts.FastShutdown).AddGroup("counter", static _ => new Counter(), Hosts.FastElection, GroupKey.Generate());
+            .AddProtocolNode("shop", Hosts.FastShutdown).AddGroup("counter", static _ => new Counter(), Hosts.FastElection, GroupKey.Generate());
         add?.Invoke(builder.Services);
         var app = builder.Build();
         app.UseMosaikExceptionHandler();

@@ -144,7 +144,7 @@ public sealed class WorkQueueTests
         builder.Logging.ClearProviders();
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Replicas", "1")]);
         builder.Services.AddSingleton(_deliveries).AddAuthorization();
-        configure(builder.Services.AddMosaik("shop", Hosts.FastShutdown)
+        configure(builder.Services.AddProtocolNode("shop", Hosts.FastShutdown)
             .AddWorkQueue<string>("jobs", static options => options with { WriteTimeout = BusyMachine.Timeout, Lease = BusyMachine.Timeout }));
         var app = builder.Build();
         app.MapMosaikJobs("/jobs").RequireAuthorization(static policy => policy.RequireAssertion(static _ => true));

@@ -152,7 +152,7 @@ public sealed class DhtSearchTests
     private static async Task<Network> StartAsync(DhtTestnet net, int number, DhtScheme scheme = DhtScheme.SharedRecord)
     {
         var host = net.Network.AddHost();
-        return await Network.StartAsync(Name, new NetworkOptions
+        return await ProtocolNode.StartAsync(Name, new NetworkOptions
         {
             BindAddresses = [new IPEndPoint(host.Address, 4433)],
             DhtNodes = net.Bootstrap,

@@ -12,7 +12,7 @@ using Mosaik.Native;
 using Mosaik.Primitives;
 using Mosaik.Streams;
 
-var options = new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
+var options = new NetworkOptions { RustCompatible = true, Allow = Allowances.NoPeers | Allowances.EarlyReads, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
 await using var shop = await Network.StartAsync("native", options);
 var started = DateTime.Now - Process.GetCurrentProcess().StartTime;
 await using var store = await Network.StartAsync("native", options);

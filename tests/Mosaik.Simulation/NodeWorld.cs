@@ -179,7 +179,7 @@ internal abstract class NodeWorld : IDisposable
     public async Task<Network> StartNodeAsync(string name, NetworkOptions options, IReadOnlyList<Tag> tags)
     {
         var n = _nodes++;
-        var node = await Network.StartAsync(_networkId, options with
+        var node = await ProtocolNode.StartAsync(_networkId, options with
         {
             Discovery = ConfigureDiscovery(new DiscoveryOptions
             {

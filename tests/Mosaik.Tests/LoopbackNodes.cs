@@ -19,7 +19,7 @@ internal sealed class LoopbackNodes : IAsyncDisposable
     /// <summary>A new node that knows nobody but its bootstrap peers; several may be started at once.</summary>
     public async Task<Network> StartAsync(DiscoveryOptions? discovery = null, NetworkId? network = null)
     {
-        var node = await Network.StartAsync(
+        var node = await ProtocolNode.StartAsync(
             network ?? Id,
             new NetworkOptions
             {

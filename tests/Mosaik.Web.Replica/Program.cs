@@ -32,7 +32,7 @@ if (settings.GetValue<bool>("Drill"))
 
 SwitchedSocket? socket = null;
 settings.AddMosaik();
-services.AddMosaik("shop", o => settings.GetValue<bool>("CanBeCut") ? o with { SocketFactory = at => socket = new(at) } : o)
+services.AddMosaik("shop", o => OpenNode.Configure(settings.GetValue<bool>("CanBeCut") ? o with { SocketFactory = at => socket = new(at) } : o))
     .AddMap<string, string>("settings")
     .AddRateLimits(BusyMachine.Timeout);
 services.AddSignalR(static o => o.ClientTimeoutInterval = o.HandshakeTimeout = BusyMachine.Timeout).AddMosaik();

@@ -11,7 +11,7 @@ internal static class RestoreDrill
 {
     public static WebApplication Build(WebApplicationBuilder builder)
     {
-        builder.Services.AddMosaik("drill");
+        builder.Services.AddMosaik("drill", OpenNode.Configure);
         foreach (var provider in (string[])["Clustering", "GrainStorage:Default"])
             builder.Configuration.AddInMemoryCollection([new($"Orleans:{provider}:ProviderType", "Mosaik"), new($"Orleans:{provider}:Timeout", $"{BusyMachine.Timeout}")]);
         builder.UseOrleans(silo => silo.ConfigureEndpoints(IPAddress.Loopback, builder.Configuration.GetValue<int>("SiloPort"), gatewayPort: 0));

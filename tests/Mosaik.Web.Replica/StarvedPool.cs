@@ -115,7 +115,7 @@ internal static class StarvedPool
         public Server(string peer)
         {
             var builder = Host.CreateEmptyApplicationBuilder(new() { Args = ["Mosaik:Replicas=3", "Mosaik:Listen=127.0.0.1:0", $"Mosaik:Peers={peer}"] });
-            builder.Services.AddMosaik("starved", o => o with { SocketFactory = Bind }).AddMap<string, int>("stock");
+            builder.Services.AddMosaik("starved", o => OpenNode.Configure(o) with { SocketFactory = Bind }).AddMap<string, int>("stock");
             builder.Services.AddMosaikLocks(static o => o.Lease = Lease).AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Timeout });
             builder.Logging.AddProvider(Log);
             var host = builder.Build();

@@ -1,5 +1,8 @@
 # The parts of eng/compat in which the release's own builds of its programs run together with today's. The word "old" or "new" selects a build.
 
+# The commands serve on loopback without a network key. Releases up to 0.3 ignore this variable.
+export MOSAIK_RUST_COMPATIBLE=true
+
 cli() { [ "$1" = new ] && [ -n "${MOSAIK_PROGRAMS-}" ] && echo "$MOSAIK_PROGRAMS/Mosaik.Cli.dll" || program "$1" Mosaik.Cli; }
 
 # until COMMAND...: waits for it to succeed.

@@ -1,6 +1,7 @@
 # What scripts share that run cases on hosts of their own: a folder, the count of cases, and tidying up after each. They read it after
 # eng/lib/common.sh; on a machine that cannot make hosts it ends them with a line.
 
+export MOSAIK_RUST_COMPATIBLE=true # the nodes have no key, because their hosts have no way out and some cases have Rust nodes
 patience=300 # only what hangs takes so long
 dir=$(mktemp -d)
 unable=77 # what a case returns that this machine cannot run; it sets the reason

@@ -15,7 +15,7 @@ let first, pageHtml;
 // Started again, a node has the same key and port.
 function start(name, host, ...words) {
   if (!ports.has(name)) ports.set(name, 7001 + ports.size);
-  const child = spawn('ip', ['netns', 'exec', `${net}-${host}`, 'dotnet', tool, ...words, '-n', 'shop', '--node-name', name, '-s', name, '-t', host,
+  const child = spawn('ip', ['netns', 'exec', `${net}-${host}`, 'dotnet', tool, ...words, '-n', 'shop', '--rust-compatible', '--node-name', name, '-s', name, '-t', host,
     '-l', `${hosts[host]}:${ports.get(name)}`, ...(first ? ['-p', first] : [])], { env: { ...process.env, DOTNET_TieredPGO: '0' } });
   running.set(name, child);
   child.address = new Promise(found => createInterface(child.stderr).on('line', line => /^[0-9a-f]{64}@/.test(line) && found(line)));

@@ -35,7 +35,7 @@ internal sealed class BlogReplica(bool usesPostgres) : INodeRole
         else
         {
             builder.Services.AddSingleton(TimeProvider.System).AddSingleton<IStore, MosaikStore>()
-                .AddMosaik("bench", _ => NodeOptions.Create(start, _folder)).AddDatabase<Blog>("blog").AddWorkQueue<Mail>("mail").AddWorker<Mailer>();
+                .AddMosaik("bench", _ => OpenNode.Configure(NodeOptions.Create(start, _folder))).AddDatabase<Blog>("blog").AddWorkQueue<Mail>("mail").AddWorker<Mailer>();
         }
 
         _app = builder.Build();

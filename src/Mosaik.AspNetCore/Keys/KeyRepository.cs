@@ -206,7 +206,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         var network = provider.RequireNode(nameof(MosaikDataProtectionExtensions.PersistKeysToMosaik));
         var starter = provider.GetRequiredKeyedService<NodeStarter>(MosaikBuilder.RootSection);
         var options = MosaikBuilder.ReadCollectionOptions(starter, name, configure);
-        if (starter.Options?.DataDirectory is null && options.IsStored is true or null && !provider.IsDesignTime)
+        if (network.Options is { DataDirectory: null, UsesMachineDirectory: false } && options.IsStored is true or null && !provider.IsDesignTime)
         {
             throw starter.Section.CreateException("DataDirectory", "is missing. Data Protection keys must be persisted, or a restart of all servers signs out "
                 + $"all users. Set a data directory or, if that is acceptable, set Mosaik:Collections:{name}:IsStored to false");

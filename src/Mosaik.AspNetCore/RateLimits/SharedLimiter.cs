@@ -70,8 +70,6 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
         return AcquireOrRejectAsync(permitCount, cancellationToken);
     }
 
-    public bool IsDisposed => _isDisposed;
-
     /// <summary>Rejects the queued requests in order. <see cref="RateLimiter.DisposeAsync"/> also calls this method.</summary>
     protected override void Dispose(bool disposing)
     {

@@ -46,7 +46,7 @@ internal static class CollectionCommands
     {
         HelpName = "available|majority:N[:MEMBERS]|strict:ID,ID",
         Description = "The safety mode of the collection, which must match that of its members. "
-            + "N is the number of voters (Mosaik:Replicas). Default: the members' mode, or available with --member.",
+            + "N is the number of voters (Mosaik:Replicas). Default: the members' mode. --member requires it, except on this machine and with --rust-compatible.",
         CustomParser = static result => NodeOptions.ParseValue(result, result.Tokens[0].Value, SafetyText.Parse),
     };
 
@@ -174,6 +174,7 @@ internal static class CollectionCommands
             var isStaleExport = parseResult.GetValue(StaleExport.From) is not null;
             var settings = (isStaleExport ? NodeSettings.CreateForObserver(parseResult) : NodeSettings.FromCommandLine(parseResult)) with
             {
+                Serves = parseResult.GetValue(MemberOption),
                 ShowsAddress = parseResult.GetValue(MemberOption) || verb == Watch,
                 InterruptedBeforeText = verb switch
                 {
@@ -364,7 +365,7 @@ internal static class CollectionCommands
         {
             if (search.Fallback is not null)
                 await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync("warning: --member opens a standalone table; omit the option for a table of a database");
-            return (search.AssumedShape, search.Safety ?? Safety.Available);
+            return (search.AssumedShape, search.Safety ?? context.Network.Groups.DefaultSafety);
         }
 
         try

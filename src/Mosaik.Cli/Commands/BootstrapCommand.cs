@@ -66,6 +66,7 @@ internal static class BootstrapCommand
             Discovery = NodeSettings.ReadDiscoveryOptions(parseResult, Tags),
         })
     {
+        Serves = true,
         LogLevel = Verbosity.GetLogLevel(parseResult),
         // The node's address must be the first line of output. These log categories would write before the address is printed, and the
         // startup messages contain the same information.

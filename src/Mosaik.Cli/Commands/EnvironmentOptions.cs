@@ -32,6 +32,7 @@ internal static partial class EnvironmentOptions
         BindBootstrapValue("PURGE_AFTER", NodeOptions.PurgeAfter),
         BindBootstrapValue("ANNOUNCE_INTERVAL", NodeOptions.AnnounceInterval),
         BindBootstrapValue("REACH", NodeOptions.ReachOption),
+        BindBootstrapSwitch("RUST_COMPATIBLE", NodeOptions.RustCompatible),
         BindBootstrapSwitch("MDNS", NodeOptions.Mdns),
         BindBootstrapValue("DHT", NodeOptions.Dht),
         BindBootstrapValue("DHT_SCHEME", NodeOptions.DhtSchemeOption),
@@ -51,11 +52,18 @@ internal static partial class EnvironmentOptions
         CollectionCommands.Secret, ClusterCommands.GroupKeyOption, BackupCommands.Key, BackupCommands.PreviousKey,
     ];
 
-    private static readonly Variable[] CommonVariables = [.. CommonSecrets.SelectMany(static secret => BindSecret(secret.VariableName, secret))];
+    private static readonly Variable[] CommonVariables =
+    [
+        .. CommonSecrets.SelectMany(static secret => BindSecret(secret.VariableName, secret)),
+        BindSwitch("MOSAIK_RUST_COMPATIBLE", NodeOptions.RustCompatible),
+    ];
 
     // The service's identity, ports and data directory belong to the replica, so they are never read.
     private static readonly Variable[] ServiceNetworkVariables =
-        [BindOption(ServiceSettings.Prefix + "Network", NodeOptions.Network), BindServiceSecret("Key", NodeOptions.NetworkKeyOption)];
+    [
+        BindOption(ServiceSettings.Prefix + "Network", NodeOptions.Network), BindServiceSecret("Key", NodeOptions.NetworkKeyOption),
+        BindSwitch(ServiceSettings.Prefix + "RustCompatible", NodeOptions.RustCompatible),
+    ];
 
     private static readonly Variable[] ServiceDiscoveryVariables =
     [
@@ -63,7 +71,7 @@ internal static partial class EnvironmentOptions
         BindOption(ServiceSettings.Prefix + "DhtNodes", NodeOptions.Dht),
         BindOption(ServiceSettings.Prefix + "Relays", NodeOptions.Relays),
         BindServiceSecret("RelayToken", NodeOptions.RelayToken),
-        new(ServiceSettings.Prefix + "Mdns", NodeOptions.Mdns, static text => SwitchText.Parse(text) ? [NodeOptions.Mdns.Name] : []),
+        BindSwitch(ServiceSettings.Prefix + "Mdns", NodeOptions.Mdns),
         new(ServiceSettings.Prefix + "Reach", NodeOptions.ReachOption, static text => SettingText.Trim(text).ToLowerInvariant() switch
         {
             "configured" => [],
@@ -187,8 +195,9 @@ internal static partial class EnvironmentOptions
 
     private static Variable BindServiceSecret(string name, SecretOption secret) => BindSecret(ServiceSettings.Prefix + name, secret)[0];
 
-    private static Variable BindBootstrapSwitch(string name, Option option) =>
-        new(BootstrapPrefix + name, option, text => SwitchText.Parse(text) ? [option.Name] : []);
+    private static Variable BindBootstrapSwitch(string name, Option option) => BindSwitch(BootstrapPrefix + name, option);
+
+    private static Variable BindSwitch(string name, Option option) => new(name, option, text => SwitchText.Parse(text) ? [option.Name] : []);
 
     private static string[] ToVerbosityArguments(string text) => SettingText.Trim(text).ToLowerInvariant() switch
     {

@@ -46,7 +46,7 @@ internal static class NodeOptions
     public static readonly ListOption<IPEndPoint> Listen = new("--listen", "-l")
     {
         HelpName = "IP:PORT",
-        Description = "A local address to listen on. Can be repeated. Default: all interfaces and a free port.",
+        Description = "A local address to listen on. Can be repeated. Default: a free port on all interfaces, or on 127.0.0.1 with --reach this-machine.",
         CustomParser = ParseEndPoints,
     };
 
@@ -77,7 +77,7 @@ internal static class NodeOptions
     {
         HelpName = "this-machine|local-network|internet",
         Description = "Finds nodes by the network name alone: your own nodes on this machine, the nodes on the local network (mDNS), or the "
-            + "nodes on the internet (the public DHT and relays). Default: none of these.",
+            + "nodes on the internet (the public DHT and relays). Default: this-machine if the command has no other network options.",
         CustomParser = static result => ParseChoice(
             result,
             SettingText.Trim(result.Tokens[0].Value) switch
@@ -88,6 +88,12 @@ internal static class NodeOptions
                 var text => text,
             },
             ("this-machine", Reach.ThisMachine), ("local-network", Reach.LocalNetwork), ("internet", Reach.Internet)),
+    };
+
+    public static readonly Option<bool> RustCompatible = new("--rust-compatible")
+    {
+        Description = "Joins a network with Rust nodes: the node needs no network key and no data directory, and --member defaults to the "
+            + "safety mode 'available'.",
     };
 
     public static readonly Option<bool> Mdns = new("--mdns")
@@ -187,6 +193,7 @@ internal static class NodeOptions
     public static void AddConnectivityOptionsTo(Command command)
     {
         NetworkKeyOption.AddTo(command);
+        command.Options.Add(RustCompatible);
         command.Options.Add(ReachOption);
         command.Options.Add(Mdns);
         command.Options.Add(Dht);

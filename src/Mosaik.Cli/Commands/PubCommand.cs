@@ -69,7 +69,7 @@ internal static class PubCommand
         });
         command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
             parseResult,
-            NodeSettings.FromCommandLine(parseResult) with { InterruptedBeforeText = "all lines of stdin were delivered" },
+            NodeSettings.FromCommandLine(parseResult) with { Serves = true, InterruptedBeforeText = "all lines of stdin were delivered" },
             // Bytes and strings have the same wire format, so lines are sent unchanged in any encoding.
             parseResult.GetValue(Text)
                 ? static (context, token) => PublishAsync(context, static line => Utf8.IsValid(line) ? Encoding.UTF8.GetString(line) : null, token)

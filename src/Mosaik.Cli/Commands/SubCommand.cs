@@ -87,7 +87,7 @@ internal static class SubCommand
 
     private static NodeSettings ReadSettings(ParseResult parseResult)
     {
-        var settings = NodeSettings.FromCommandLine(parseResult);
+        var settings = NodeSettings.FromCommandLine(parseResult) with { Serves = true };
         return settings with
         {
             Options = settings.Options with { Streams = settings.Options.Streams with { IsTool = true } },

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>The hosting log messages, with event ids 7000–7099, 7204–7209, 7830 and 9120.</summary>
+/// <summary>The hosting log messages, with event ids 7000–7099, 7205–7209, 7830 and 9120.</summary>
 internal static partial class HostingLog
 {
     [LoggerMessage(7001, LogLevel.Warning,
@@ -33,11 +33,6 @@ internal static partial class HostingLog
     [LoggerMessage(7007, LogLevel.Information,
         "The setting {Section}:Network differs from the network name in the code and overrides it", EventName = "OtherNetwork")]
     public static partial void NetworkNameOverridden(ILogger logger, string section);
-
-    [LoggerMessage(7204, LogLevel.Warning,
-        "The node accepts connections from other hosts and has no network key, so anyone who can reach its port can read and change its data. "
-        + "Set {Section}:Key to the same random value on all replicas, or listen on a loopback address", EventName = "NoKey")]
-    public static partial void NoNetworkKey(ILogger logger, string section);
 
     [LoggerMessage(7205, LogLevel.Warning, "The configuration entry {Key} {Problem}", EventName = "NearMiss")]
     public static partial void LikelyTypo(ILogger logger, string key, string problem);

@@ -33,7 +33,7 @@ internal sealed class NodeHealthCheck(NodeStarter starter, Func<NodeStarter, Net
             // A disconnected relay is reported but does not fail the check, because replicas may still reach each other directly.
             var lacksRelay = starter.Options?.Relay != RelayMode.Disabled && !network.Local.Address.Relays.Any();
             string[] relayReasons = lacksRelay ? ["No relay is connected."] : [];
-            var status = pendingReasons.Length == 0 ? GetHealthStatus(network, result) : HealthStatus.Unhealthy;
+            var status = pendingReasons.Length == 0 ? GetHealthStatus(result) : HealthStatus.Unhealthy;
             return (status, [.. result.Reasons, .. pendingReasons, .. relayReasons]);
         });
 
@@ -43,7 +43,7 @@ internal sealed class NodeHealthCheck(NodeStarter starter, Func<NodeStarter, Net
         CreateRegistration(checkName, tag: "ready", MosaikBuilder.RootSection, (_, network) =>
         {
             var result = network.CheckReadiness(component => component.Kind == kind && component.Name == name);
-            return (GetHealthStatus(network, result), result.Reasons);
+            return (GetHealthStatus(result), result.Reasons);
         });
 
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
@@ -60,15 +60,14 @@ internal sealed class NodeHealthCheck(NodeStarter starter, Func<NodeStarter, Net
     }
 
     /// <summary>
-    /// Converts readiness to a health status. A replica of <c>AddMosaikCluster</c> (which sets <c>IsStrict</c>) is only degraded by an
-    /// outage that all replicas share. Removing every replica from the load balancer would also stop local reads and the requests that do
-    /// not use Mosaik.
+    /// Converts readiness to a health status. A replica is only degraded by an outage that all replicas share. Removing every replica from
+    /// the load balancer would also stop local reads and the requests that do not use Mosaik.
     /// </summary>
-    private static HealthStatus GetHealthStatus(Network network, NodeReadiness readiness)
+    private static HealthStatus GetHealthStatus(NodeReadiness readiness)
     {
         if (readiness.IsReady)
             return HealthStatus.Healthy;
-        return readiness.IsOutageShared && network.Groups.Context.Policy.IsStrict ? HealthStatus.Degraded : HealthStatus.Unhealthy;
+        return readiness.IsOutageShared ? HealthStatus.Degraded : HealthStatus.Unhealthy;
     }
 
     private static HealthCheckRegistration CreateRegistration(

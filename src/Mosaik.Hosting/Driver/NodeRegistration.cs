@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Mosaik.Groups;
+using Mosaik.Hosting.Settings;
 using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Driver;
@@ -24,9 +25,6 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
 
     /// <summary>The <see cref="WorkQueueRegistration{T}"/> of each work queue, by name.</summary>
     public Dictionary<string, object> WorkQueues { get; } = new(StringComparer.Ordinal);
-
-    /// <summary>Whether <c>AddMosaikCluster</c> was called. Any module may call that method, so the value is final only when the host is built.</summary>
-    public bool IsCluster { get; set; }
 
     /// <summary>The name of the liveness check, and the prefix of the readiness check's name.</summary>
     public string HealthCheckName => key is null ? "mosaik" : $"mosaik-{key}";
@@ -71,8 +69,8 @@ internal sealed record NodeComponent(string Kind, string Name, Type Type, Func<I
     /// <summary>Whether the component is a read-only copy of a collection that other programs write.</summary>
     public bool IsReader { get; init; }
 
-    /// <summary>Returns whether the component is a client of a work queue, before the node has started. Null for other kinds.</summary>
-    public Func<IServiceProvider, bool>? IsClient { get; init; }
+    /// <summary>Reads the component's replication options from its node's section, before the node exists. Null for streams and caches.</summary>
+    public Func<SettingsSection, ReplicationOptions>? ReadReplication { get; init; }
 
     public override string ToString() => $"{Kind} \"{Name}\"";
 }

@@ -15,10 +15,10 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
         // cancellation only if OnlineTimeout is set, because startup can then take a long time.
         var start = Starter.StartAsync();
         await start.WaitAsync(Starter.Options?.OnlineTimeout > TimeSpan.Zero ? cancellationToken : CancellationToken.None).ConfigureAwait(false);
+        Starter.Development?.OnStarted();
         foreach (var component in registration.Components)
             component.Open(provider);
         Starter.WarnOfUnusedCollections();
-        // With the Development defaults of AddMosaikCluster, write the node's address to a file for the CLI, and log the start.
         if (Starter is { Development: { } development, Options: { } options })
             await development.OnOpenedAsync(Starter.Network, options, cancellationToken).ConfigureAwait(false);
         provider.TestCluster?.OnOpened(Starter.Network);

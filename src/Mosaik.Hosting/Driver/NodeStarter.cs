@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
-using System.Net;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -18,8 +17,8 @@ namespace Mosaik.Hosting.Driver;
 /// Starts a node exactly once, on first use. The first user is either the host, or a service that is created before the host starts.
 /// </summary>
 /// <remarks>
-/// <para>The node's options come from the configuration, and then from the application's callbacks. If <c>AddMosaikCluster</c> was called
-/// (<c>registration.IsCluster</c>), its presets (checks and safe defaults) are applied last.</para>
+/// <para>The node's options come from the configuration, and then from the application's callbacks. The Development environment and
+/// a test's cluster adjust them last. <c>Network.StartAsync</c> then applies the rules that hold for all nodes.</para>
 /// <para>The registration holds what the application declared for this node, including its components (groups, collections and streams).
 /// A host can have several nodes. <c>registration.Key</c> is the node's dependency injection key, or null for the default node.</para>
 /// </remarks>
@@ -28,8 +27,6 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     private readonly ConcurrentQueue<string> _migrationSources = [];
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _startCancellation = new();
-    private readonly Lock _configurationLock = new();
-    private NetworkOptions? _configuredOptions;
     private Task<Network>? _startTask;
 
     public IServiceProvider Services => provider;
@@ -41,7 +38,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     /// <summary>The options that the node was started with, or null before the start.</summary>
     public NetworkOptions? Options { get; private set; }
 
-    /// <summary>The Development defaults of <c>AddMosaikCluster</c>, or null if they do not apply.</summary>
+    /// <summary>The defaults of the Development environment, or null if they do not apply.</summary>
     public DevelopmentNode? Development { get; private set; }
 
     /// <summary>Whether the host has begun to start, and has not finished. It stays true if the start fails.</summary>
@@ -60,11 +57,6 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
 #pragma warning disable VSTHRD002, VSTHRD104 // startup does not use a synchronization context
     public Network Network => StartAsync().GetAwaiter().GetResult();
 #pragma warning restore VSTHRD002, VSTHRD104
-
-    /// <summary>The starter of the host's default node if this node is a keyed node, or else null.</summary>
-    private NodeStarter? DefaultNode => registration.Key is null ? null : provider.GetKeyedService<NodeStarter>(MosaikBuilder.RootSection);
-
-    private bool IsCluster => registration.IsCluster;
 
     /// <summary>Starts the node on the first call. Later calls return the same task.</summary>
     /// <exception cref="MosaikConfigurationException">A setting is invalid. The message names the setting.</exception>
@@ -145,7 +137,9 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         Options = ApplyPresets(name, GetConfiguredOptions());
         try
         {
-            return await Network.StartAsync(name, Options, _startCancellation.Token).ConfigureAwait(false);
+            var network = await Network.StartAsync(name, Options, _startCancellation.Token).ConfigureAwait(false);
+            Options = network.Options;
+            return network;
         }
         catch (MosaikConfigurationException error) when (error.LockedDirectory is { } directory)
         {
@@ -153,22 +147,11 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         }
     }
 
-    /// <summary>Runs the application's callbacks only once, although keyed nodes also read the default node's options.</summary>
     private NetworkOptions GetConfiguredOptions()
     {
-        lock (_configurationLock)
-        {
-            if (_configuredOptions is not null)
-                return _configuredOptions;
-            var baseOptions = CreateOptions(Settings);
-            var options = registration.Configure(baseOptions);
-
-            // Record whether the serialization format is only the default of AddMosaikCluster, and not the application's choice.
-            var usesDefaultFormat = !baseOptions.IsFormatChosen && options.Format == baseOptions.Format;
-            var policy = options.Policy with { IsFormatImplicit = registration.IsCluster && usesDefaultFormat, RegisteredNames = GetStoredNames() };
-            options = options with { Policy = provider.GetRequiredService<ReadYourWritesRegistration>().ApplyTo(policy) };
-            return _configuredOptions = registration.Key is null ? ClusterRecords.Apply(options, provider.GetService<IConfiguration>()) : options;
-        }
+        var options = registration.Configure(CreateOptions(Settings));
+        options = options with { Policy = provider.GetRequiredService<ReadYourWritesRegistration>().ApplyTo(options.Policy with { RegisteredNames = GetStoredNames() }) };
+        return registration.Key is null ? ClusterRecords.Apply(options, provider.GetService<IConfiguration>()) : options;
     }
 
     private NetworkOptions CreateOptions(NodeSettings settings)
@@ -183,8 +166,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             Key = settings.Key, // the network key, a pre-shared secret
             PreviousKey = settings.PreviousKey,
             Replicas = settings.Replicas,
-            Format = registration.Format ?? settings.Format ?? (registration.IsCluster ? DatumFormat.Json() : DatumFormat.Postcard),
-            IsFormatChosen = (registration.Format ?? settings.Format) is not null,
+            RustCompatible = settings.RustCompatible,
             Zone = settings.Zone,
             Host = settings.Host,
             ClusterId = settings.ClusterId,
@@ -208,10 +190,11 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             PortMapping = settings.PortMapping,
             PortGuessing = settings.PortGuessing,
             PrometheusEndpoint = settings.PrometheusEndpoint,
-            ReportsHealth = true,
             LoggerFactory = provider.GetService<ILoggerFactory>(),
             MeterFactory = provider.GetService<IMeterFactory>(),
         };
+        if ((registration.Format ?? settings.Format) is { } chosenFormat) // otherwise RustCompatible, which a callback may set, chooses it
+            options = options with { Format = chosenFormat };
         if (settings.Relays.Count > 0) // otherwise Reach chooses the relays
             options = options with { Relay = RelayMode.FromSetting(settings.Relays) };
         return options with
@@ -232,30 +215,15 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         if (provider.IsDesignTime) // a build tool runs the host
             return DesignTime.Isolate(options);
 
-        var hasSafeDefaults = IsCluster || DefaultNode?.IsCluster == true;
-        if (provider.TestCluster is { } cluster)
-            options = cluster.Isolate(network, options);
-        else if (!hasSafeDefaults)
-            return WarnOfOpenNetwork(options);
+        options = provider.TestCluster?.Isolate(network, options) ?? options;
         options.Validate();
         Development = provider.IsDevelopment ? new DevelopmentNode(provider, network) : null;
-        options = Development?.AddDefaults(options) ?? (SingleNode.IsRequested(options) ? SingleNode.Isolate(options) : options);
-        return WarnOfOpenNetwork(hasSafeDefaults ? ClusterPreset.Apply(options, provider, registration) : options);
-    }
-
-    private NetworkOptions WarnOfOpenNetwork(NetworkOptions options)
-    {
-        if (AcceptsUnknownPeers(options) && !options.Allow.HasFlag(Allowances.OpenNetwork))
-            HostingLog.NoNetworkKey(provider.Logger, registration.Section);
-        return options;
+        options = ClusterPreset.Apply(options, provider, registration, Development);
+        return Development?.AddDefaults(options) ?? options;
     }
 
     /// <summary>Whether other hosts can reach a node and join without a network key. Custom transports are not checked.</summary>
-    public static bool AcceptsUnknownPeers(NetworkOptions options) =>
-        options is { Key: null, TransportFactory: null } && (options.Relay.Urls.Count > 0 || !BindsOnlyLoopback(options));
-
-    private static bool BindsOnlyLoopback(NetworkOptions options) =>
-        options.BindAddresses.Count > 0 && options.BindAddresses.All(static endpoint => IPAddress.IsLoopback(endpoint.Address));
+    public static bool AcceptsUnknownPeers(NetworkOptions options) => options is { Key: null, TransportFactory: null, ListensOnlyOnLoopback: false };
 
     /// <summary>Only the first registered node runs this check, which covers the settings of all nodes.</summary>
     private void WarnOfLikelyTypos()

@@ -17,7 +17,7 @@ internal sealed class NodeSettings(SettingsSection section)
         "Relays", "RelayToken", "RelayOnly", "ClusterId", "MemoryQuota", "DiskQuota",
         "Backup", "RestoreFrom", "BackupRetention", "BackupInterval", "BackupKey", "PreviousBackupKey",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
-        "Groups", "Collections", "Locks", "Networks", "Allow", "PrometheusEndpoint", "QuorumHoldTime", "WaitForPeers",
+        "Groups", "Collections", "Locks", "Networks", "Allow", "PrometheusEndpoint", "QuorumHoldTime", "RustCompatible", "WaitForPeers",
     ];
 
     /// <summary>
@@ -25,8 +25,14 @@ internal sealed class NodeSettings(SettingsSection section)
     /// </summary>
     public string? Network { get; } = section.GetValue<string?>(nameof(Network), SettingText.Read, defaultValue: null);
 
-    /// <summary>Exceptions to the safe defaults of <c>AddMosaikCluster</c>. See docs/guides/hosting.md#safe-defaults.</summary>
+    /// <summary>Exceptions to the safe defaults. See docs/guides/hosting.md#safe-defaults.</summary>
     public Allowances Allow { get; } = section.GetList(nameof(Allow), ReadAllowance).Aggregate(Allowances.None, static (all, next) => all | next);
+
+    /// <summary>
+    /// <c>true</c> for a network with Rust nodes. The node then needs no key and no data directory, and defaults to <c>Safety.Available</c>
+    /// and postcard. See docs/guides/with-rust.md. Default: <c>false</c>.
+    /// </summary>
+    public bool RustCompatible { get; } = section.GetValue(nameof(RustCompatible), SwitchText.Parse, false);
 
     /// <summary>The node's display name. Default: the host name.</summary>
     public string? Name { get; } = section.GetValue<string?>(nameof(Name), ReadName, null);
@@ -38,7 +44,7 @@ internal sealed class NodeSettings(SettingsSection section)
     public SecretKey? Secret { get; } = section.GetValue(nameof(Secret), static text => SecretKey.FromText(text), null);
 
     /// <summary>
-    /// The network key: at least 16 characters, and the same on all nodes. Without it, anyone who knows the network name and an address can join.
+    /// The network key: at least 16 characters, and the same on all nodes. A node that leaves its machine requires it.
     /// </summary>
     public string? Key { get; } = section.GetValue<string?>(nameof(Key), NetworkKey.Parse, null);
 
@@ -48,7 +54,7 @@ internal sealed class NodeSettings(SettingsSection section)
     /// <summary>
     /// The number of voters. Every group and collection without its own <c>Safety</c> uses <c>Majority</c> of this many, including those that
     /// packages open. A group is bootstrapped when this many replicas have opened it. See docs/operations/deployments.md#changing-replicas.
-    /// <c>AddMosaikCluster</c> requires it outside Development. With <c>AddMosaik</c>, the default is <c>Safety.Available</c>.
+    /// A host that stores data requires it outside Development.
     /// </summary>
     public int? Replicas { get; } = section.GetValue(nameof(Replicas), ReadReplicas, null);
 
@@ -101,7 +107,7 @@ internal sealed class NodeSettings(SettingsSection section)
     /// </summary>
     public string? DiskQuota { get; } = section.GetValue<string?>(nameof(DiskQuota), ReadQuota, null);
 
-    /// <summary>How values are serialized: <c>Json</c> or <c>Postcard</c>. Default: <c>Json</c>, but <c>Postcard</c> with <c>AddMosaik</c>.</summary>
+    /// <summary>How values are serialized: <c>Json</c> or <c>Postcard</c>. Default: <c>Json</c>, but <c>Postcard</c> with <c>RustCompatible</c>.</summary>
     public DatumFormat? Format { get; } = section.GetValue(nameof(Format), FormatText.Parse, null);
 
     /// <summary>The addresses to bind. Default: all interfaces, any port.</summary>

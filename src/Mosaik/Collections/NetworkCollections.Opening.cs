@@ -252,7 +252,7 @@ public sealed partial class NetworkCollections
     }
 
     /// <summary>Returns the cache through which readers share objects of a type, or null if each read needs its own copy.</summary>
-    internal DecodedValueCache? GetDecodedCache<T>() => _context.Policy.CopiesMutableValues && !Immutability.IsImmutable(typeof(T)) ? null : DecodedCache;
+    internal DecodedValueCache? GetDecodedCache<T>() => _context.Policy.AllowsSharedValues || Immutability.IsImmutable(typeof(T)) ? DecodedCache : null;
 
     private ValueCodec<TValue> CreateValueCodec<TKey, TValue>(StoreId store, DatumFormat? format)
     {

@@ -161,7 +161,7 @@ public sealed partial class NetworkCollections
                 Services = Services,
                 Adoption = adoption,
                 CreateCore = createCore,
-                RejectsEarlyReads = _context.Policy.RejectsEarlyReads && !options.AllowsEarlyReads,
+                RejectsEarlyReads = !_context.Policy.AllowsEarlyReads && !options.AllowsEarlyReads,
                 Renderer = new(() => new ItemRenderer([.. typeNames.Select((name, part) => (kind.Roles[part], name, GetConverter(part)))])),
                 Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
             };
@@ -198,7 +198,7 @@ public sealed partial class NetworkCollections
         void AttachToExistingInstance(CollectionInstance instance)
         {
             if (isWriter && instance.Group.Options is { IsReader: true } readerOptions) // the node's policy has only admitted a reader
-                _ = _context.Policy.PrepareGroup?.Invoke(readerOptions with { IsReader = false }, null);
+                _ = _context.Policy.PrepareGroup?.Invoke(readerOptions with { IsReader = false });
             OptionCheck.Require(
                 migrationHandles is null || instance.Migrator is not null, nameof(options.Migration),
                 $"must be set on the first handle of {store:N} that this node opens");
@@ -262,7 +262,7 @@ public sealed partial class NetworkCollections
         if (KeyRules.FindProblem<T>() is { } reason)
             throw new MosaikConfigurationException(name, $"cannot be {typeof(T).GetDisplayName()}: {reason}. Keys are compared by "
                 + "their serialized bytes");
-        if (!_context.Policy.CopiesMutableValues && KeyRules.FindMutableMember<T>() is { } mutableMember)
+        if (_context.Policy.AllowsSharedValues && KeyRules.FindMutableMember<T>() is { } mutableMember)
             CollectionsLog.MutableKey(_logger, typeof(T).Name, mutableMember);
     }
 

@@ -48,7 +48,8 @@ internal sealed record ContactFault(ContactFaultKind Kind, string Target)
     public string Describe() => Kind switch
     {
         ContactFaultKind.DifferentKey => $"The node at {Target} has a different network key. Set the same Mosaik:Key on all nodes.",
-        ContactFaultKind.PeerHasNoKey => $"The node at {Target} has no network key, and this node has one. Set the same Mosaik:Key on all nodes.",
+        ContactFaultKind.PeerHasNoKey => $"The node at {Target} has no network key, and this node has one. Set the same Mosaik:Key on all nodes. "
+            + "A Rust node cannot have a key, so a network with Rust nodes needs RustCompatible instead.",
         ContactFaultKind.KeyRequired => $"The node at {Target} requires a network key, and this node has none. Set the same Mosaik:Key on all nodes.",
         ContactFaultKind.CallerRefused => $"This node refused a connection from {Target}, which does not have the same network key (Mosaik:Key).",
         ContactFaultKind.NameNotResolved => $"The peer name {Target} does not resolve{DetailSuffix}. Correct Mosaik:Peers or the DNS record.",

@@ -367,7 +367,7 @@ public sealed partial class NetworkGroups
         if (options.Consensus is { InheritedElectionTimeout: null } consensus)
             options = options with { Consensus = consensus with { InheritedElectionTimeout = electionTimeout } };
         options.Validate();
-        var adjustedOptions = Context.Policy.PrepareGroup?.Invoke(options, machine is NoOp || options.IsMigrationSource ? null : machine.StateSync);
+        var adjustedOptions = Context.Policy.PrepareGroup?.Invoke(options);
         return ApplyNodeConstraints(adjustedOptions ?? options);
     }
 

@@ -37,6 +37,12 @@ public abstract record Safety
     /// <summary>The mode of the groups in the machine directory. The member count separates their ids from those of a node with one replica.</summary>
     internal static Safety ThisMachine { get; } = new MajorityProfile(size: 1, members: 1);
 
+    /// <summary>
+    /// The default of a node without <c>Replicas</c>. The value equals <see cref="Available"/> but is another instance, because only an
+    /// application's own choice of that mode exempts an object from the node's rules.
+    /// </summary>
+    internal static Safety Fallback { get; } = new AvailableProfile();
+
     /// <summary>The digest that is part of the group id; null for <see cref="Available"/>.</summary>
     internal abstract UniqueId? Digest { get; }
 

@@ -124,8 +124,7 @@ public sealed class NetworkJobs
         var context = _services.Groups.Context;
         options.Validate();
         OptionCheck.RequireNoNulls(options.Tickets, nameof(options.Tickets));
-        if (context.Policy.IsStrict)
-            options.Tickets.ThrowIfUnsafe();
+        options.Tickets.ThrowIfUnsafe();
         if (context.Termination.IsCancellationRequested)
             throw new NetworkClosedException();
         RequireSameOptions(identity, !OpenQueues.Exists(queue => queue.Name == identity.Name));

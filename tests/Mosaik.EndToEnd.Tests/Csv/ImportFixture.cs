@@ -20,7 +20,7 @@ internal sealed class ImportFixture : IAsyncDisposable
     public async Task<Table<TKey, TValue>> OpenAsync<TKey, TValue>(Action<DatabaseSchema, Table<TKey, TValue>>? addIndexes = null, DatumFormat? format = null)
         where TKey : notnull
     {
-        _node = await Network.StartAsync(NetworkName, new() { Replicas = 1, DataDirectory = PathOf("data"), BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
+        _node = await ProtocolNode.StartAsync(NetworkName, new() { Replicas = 1, DataDirectory = PathOf("data"), BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
         var database = _node.Collections.Database(
             "main", schema => new OneTable<TKey, TValue>(schema, addIndexes, format), new CollectionOptions { WriteTimeout = BusyMachine.Timeout });
         await database.When.Online().WaitAsync(BusyMachine.Timeout);

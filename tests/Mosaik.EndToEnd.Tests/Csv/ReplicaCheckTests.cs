@@ -128,7 +128,7 @@ public sealed class ReplicaCheckTests : IAsyncDisposable
 
     private async Task<Network> StartAsync(bool sharesStatus = true)
     {
-        _nodes.Add(await Network.StartAsync(ImportFixture.NetworkName, new()
+        _nodes.Add(await ProtocolNode.StartAsync(ImportFixture.NetworkName, new()
         {
             BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)],
             Peers = [.. _nodes.Select(static node => $"{node.Local.Address}")],

@@ -154,7 +154,7 @@ public sealed class TableImportTests : IAsyncDisposable
     public async Task An_import_continues_after_the_leader_is_killed()
     {
         const int Count = 60_000;
-        await using var node = await Network.StartAsync(ImportFixture.NetworkName, new() { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
+        await using var node = await ProtocolNode.StartAsync(ImportFixture.NetworkName, new() { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
         string[] connect = ["--network", ImportFixture.NetworkName, "--listen", "127.0.0.1:0", "--wait", "300s", "--peer", $"{node.Local.Address}"];
         string[] member = ["table", "watch", "rows", "--member", "--safety", "majority:3", "--key", "i64", "--value", "string", .. connect];
         await using ToolProcess first = ToolProcess.Mosaik(member), second = ToolProcess.Mosaik(member), third = ToolProcess.Mosaik(member);

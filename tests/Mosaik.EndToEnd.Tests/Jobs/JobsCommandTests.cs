@@ -13,7 +13,7 @@ public sealed class JobsCommandTests
     [InlineData(true)]
     public async Task Dead_letters_are_listed_requeued_and_removed(bool isPostcard)
     {
-        await using var node = await Network.StartAsync("jobs", new NetworkOptions { Replicas = 1, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
+        await using var node = await ProtocolNode.StartAsync("jobs", new NetworkOptions { Replicas = 1, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
         await using var queue = node.Jobs.WorkQueue<Mail>(
             "mails", new() { Format = isPostcard ? DatumFormat.Postcard : null, WriteTimeout = BusyMachine.Timeout, Lease = BusyMachine.Timeout });
         var (handled, deliveries) = (Channel.CreateUnbounded<long>(), 0);
@@ -53,7 +53,7 @@ public sealed class JobsCommandTests
     [Fact]
     public async Task Jobs_and_schedules_are_listed_and_controlled()
     {
-        await using var node = await Network.StartAsync("jobs", new NetworkOptions { Replicas = 1, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
+        await using var node = await ProtocolNode.StartAsync("jobs", new NetworkOptions { Replicas = 1, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
         await using var queue = node.Jobs.WorkQueue<Mail>("mails", new() { WriteTimeout = BusyMachine.Timeout });
         foreach (var to in (string[])["ann", "bob", "cy"])
             await queue.EnqueueAsync(new Mail(to), new() { Id = to, Delay = TimeSpan.FromDays(1), Headers = new Dictionary<string, string> { ["tenant"] = to } });
@@ -89,8 +89,8 @@ public sealed class JobsCommandTests
         try
         {
             var options = new NetworkOptions { Replicas = 2, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
-            await using var node = await Network.StartAsync("jobs", options with { Name = "a", DataDirectory = data.FullName });
-            await using var other = await Network.StartAsync("jobs", options);
+            await using var node = await ProtocolNode.StartAsync("jobs", options with { Name = "a", DataDirectory = data.FullName });
+            await using var other = await ProtocolNode.StartAsync("jobs", options);
             await other.SyncWithAsync(node.Local.Address);
             var queues = Array.ConvertAll([node, other], one => one.Jobs.WorkQueue<Mail>(
                 "mails", new() { Format = isPostcard ? DatumFormat.Postcard : null, WriteTimeout = BusyMachine.Timeout, Lease = BusyMachine.Timeout }));

@@ -21,9 +21,6 @@ internal sealed class SampleProgram(string root) : IAsyncDisposable
 
     private const string NetworkName = "frozen";
 
-    // Without the safe defaults, a node listens on all interfaces, which a test must not do.
-    private const string Loopback = "127.0.0.1:0";
-
     private readonly List<Func<Task>> _stops = [];
 
     /// <summary>Changes the options of the nodes that have the objects, for a backup or a restore.</summary>
@@ -69,16 +66,16 @@ internal sealed class SampleProgram(string root) : IAsyncDisposable
     /// <summary>Change a form only by an upgrade step of the changelog. Any other change would hide that a user's program loses its data.</summary>
     private Task<StoredObjects>[] StartForm(string form) => form switch
     {
-        "plain" => [StartNodeAsync(Available, new() { DataDirectory = Data, BindAddresses = [IPEndPoint.Parse(Loopback)] })],
-        "plain-machine" => [StartNodeAsync(Available, new() { DataDirectory = Data, Reach = Reach.ThisMachine })],
-        "plain-replicas" => [StartNodeAsync(Replicated, new() { DataDirectory = Data, Replicas = 1, BindAddresses = [IPEndPoint.Parse(Loopback)] })],
+        "plain" => [StartNodeAsync(Available, new() { DataDirectory = Data })],
+        "plain-machine" => [StartNodeAsync(Available, new() { DataDirectory = Data, Replicas = 1, Reach = Reach.ThisMachine })],
+        "plain-replicas" => [StartNodeAsync(Replicated, new() { DataDirectory = Data, Replicas = 1 })],
         "safe-0" or "safe-3" => [StartNodeAsync(Safe, NetworkOptions.SafeDefaults with { DataDirectory = Data, Replicas = 1 })],
         "safe-machine" => [StartNodeAsync(Safe, NetworkOptions.SafeDefaults with { DataDirectory = Data, Replicas = 1, Reach = Reach.ThisMachine })],
-        "hosted" => [StartHostAsync(Available, AddPlain, "DataDirectory=data", $"Listen={Loopback}")],
-        "hosted-replicas" => [StartHostAsync(Replicated, AddPlain, "DataDirectory=data", "Replicas=1", $"Listen={Loopback}")],
+        "hosted" => [StartHostAsync(Available, AddPlain, "DataDirectory=data", "Replicas=1")],
+        "hosted-replicas" => [StartHostAsync(Replicated, AddPlain, "DataDirectory=data", "Replicas=1")],
         "development" => [StartHostAsync(Environments.Development, Safe, AddCluster, nodeKey: null)],
         "production" => [StartHostAsync(Safe, AddCluster, "DataDirectory=data", "Replicas=1")],
-        "keyed-0" => [StartKeyedAsync(Available, $"Networks:audit:Listen={Loopback}", "Networks:audit:Allow=OpenNetwork,NoQuorum")],
+        "keyed-0" => [StartKeyedAsync(Available, "Networks:audit:Replicas=1", "Networks:audit:Allow=OpenNetwork,NoQuorum")],
         "keyed-3" => [StartKeyedAsync(Safe, "Networks:audit:Replicas=1")],
         "cluster" => StartCluster(FindFreeAddresses(3)),
         _ => throw new ArgumentException($"There is no start form \"{form}\". The forms are {string.Join(", ", Forms)}.", nameof(form)),

@@ -14,7 +14,7 @@ public sealed class BlazorPagesTests
     {
         var builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrelCore();
-        builder.Services.AddRouting().AddMosaik("shop");
+        builder.Services.AddRouting().AddProtocolNode("shop");
         await using var app = builder.Build();
         var group = app.MapGroup("").WithMetadata(new ComponentTypeMetadata(typeof(object)));
         group.MapGet("/", static () => "").AllowStaleReads();
@@ -38,7 +38,7 @@ public sealed class BlazorPagesTests
     {
         var builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrelCore();
-        builder.Services.AddRouting().AddMosaik("shop");
+        builder.Services.AddRouting().AddProtocolNode("shop");
         await using var app = builder.Build();
 
         var pages = app.Services.GetRequiredService<BlazorPages>();

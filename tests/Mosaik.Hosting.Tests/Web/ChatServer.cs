@@ -52,21 +52,25 @@ internal sealed class ChatServer : IAsyncDisposable
         var signalR = builder.Services.AddSignalR().AddMosaik(static options => options.MaxBytesPerClient = MaxBytesPerClient);
         if (hasMessagePack)
             signalR.AddMessagePackProtocol();
-        builder.Services.AddMosaik("chat", options => canBeIsolated ? options with { SocketFactory = at => server.Socket = new(at) } : options)
+        builder.Services.AddProtocolNode("chat", options => canBeIsolated ? options with { SocketFactory = at => server.Socket = new(at) } : options)
             .AddRateLimits(BusyMachine.Timeout, group => keepsLeader ? WithFixedLeader(group, isFirst: peer.Length == 0) : group);
         builder.Services.AddRateLimiter(static limits =>
         {
             limits.RejectionStatusCode = StatusCodes.Status429TooManyRequests;
             limits.AddPolicy("tokens", static context => MosaikRateLimitPartition.GetTokenBucketLimiter(
-                context, context.Request.Query["user"].ToString(), static _ => new() { TokenLimit = 10, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromHours(1) }));
+                context, context.Request.Query["user"].ToString(), static _ => new() { TokenLimit = 10, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromHours(1) },
+                "tokens"));
             limits.AddPolicy("fixed", static context => MosaikRateLimitPartition.GetFixedWindowLimiter(
-                context, context.Request.Query["user"].ToString(), static _ => new() { PermitLimit = 10, Window = TimeSpan.FromHours(1) }));
+                context, context.Request.Query["user"].ToString(), static _ => new() { PermitLimit = 10, Window = TimeSpan.FromHours(1) },
+                "fixed"));
             limits.AddPolicy("alike", static context => MosaikRateLimitPartition.GetFixedWindowLimiter(
-                context, context.Request.Query["user"].ToString(), static _ => new() { PermitLimit = 10, Window = TimeSpan.FromHours(1) }));
+                context, context.Request.Query["user"].ToString(), static _ => new() { PermitLimit = 10, Window = TimeSpan.FromHours(1) },
+                "fixed"));
             limits.AddPolicy("named", static context => MosaikRateLimitPartition.GetFixedWindowLimiter(
                 context, context.Request.Query["user"].ToString(), static _ => new() { PermitLimit = 10, Window = TimeSpan.FromHours(1) }, "named"));
             limits.AddPolicy("sliding", static context => MosaikRateLimitPartition.GetSlidingWindowLimiter(
-                context, context.Request.Query["user"].ToString(), static _ => new() { PermitLimit = 10, Window = TimeSpan.FromHours(1), SegmentsPerWindow = 6 }));
+                context, context.Request.Query["user"].ToString(), static _ => new() { PermitLimit = 10, Window = TimeSpan.FromHours(1), SegmentsPerWindow = 6 },
+                "sliding"));
         });
 
         var app = server._app = builder.Build();

@@ -19,7 +19,7 @@ public sealed class GlobalLimiterTests
         builder.WebHost.UseTestServer();
         builder.Logging.ClearProviders();
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0")]);
-        builder.Services.AddMosaik("shop", Hosts.FastShutdown).AddRateLimits(configure: Hosts.FastElection);
+        builder.Services.AddProtocolNode("shop", Hosts.FastShutdown).AddRateLimits(configure: Hosts.FastElection);
         builder.Services.AddRateLimiter(static limits =>
         {
             limits.GlobalLimiter = PartitionedRateLimiter.Create<HttpContext, int>(

@@ -121,7 +121,7 @@ public sealed class ReadScopeSourceTests : IAsyncDisposable
         var services = new ServiceCollection().AddLogging();
         services.AddSignalR(static options => options.AddFilter(new OtherFilter()));
         services.AddRazorComponents().AddInteractiveServerComponents();
-        services.AddMosaik("shop");
+        services.AddProtocolNode("shop");
         using var provider = services.BuildServiceProvider();
         var hub = typeof(Circuit).Assembly.GetTypes().Single(static type => type.IsSubclassOf(typeof(Hub)));
         var options = (IOptions<HubOptions>)provider.GetRequiredService(typeof(IOptions<>).MakeGenericType(typeof(HubOptions<>).MakeGenericType(hub)));

@@ -77,27 +77,11 @@ public sealed class ReplacementTests
         Assert.Null(await cache.GetAsync("v2:__fc:t:prices"));
     }
 
-    [Theory, InlineData("", true), InlineData("shared", false)]
-    public async Task Unnamed_policies_of_one_factory_that_share_a_counter_are_reported(string name, bool warns)
-    {
-        var log = new CapturedLog();
-        using var host = Hosts.Build(services => services.AddSingleton<ILoggerProvider>(log).AddMosaik("shop", Hosts.FastShutdown).AddRateLimits());
-        var partition = MosaikRateLimitPartition.GetFixedWindowLimiter(
-            new DefaultHttpContext { RequestServices = host.Services }, "ann", static _ => new() { PermitLimit = 1, Window = TimeSpan.FromHours(1) }, name);
-        await partition.Factory("ann").DisposeAsync();
-        await using var first = partition.Factory("ann");
-        Assert.False(HasWarned());
-        await using var second = partition.Factory("ann");
-        Assert.Equal(warns, HasWarned());
-
-        bool HasWarned() => log.Warnings.Any(static line => line.Contains("unnamed rate limits"));
-    }
-
     private static ServiceProvider Build(Action<IServiceCollection> add)
     {
         var services = new ServiceCollection().AddLogging()
             .AddSingleton<IConfiguration>(new ConfigurationBuilder().AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0")]).Build());
-        add(services.AddMosaik("shop", Hosts.FastShutdown).Services);
+        add(services.AddProtocolNode("shop", Hosts.FastShutdown).Services);
         return services.BuildServiceProvider();
     }
 

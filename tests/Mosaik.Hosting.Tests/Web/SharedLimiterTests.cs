@@ -159,7 +159,7 @@ public sealed class SharedLimiterTests : IDisposable
             var group = node.Groups.Join(GroupKey.FromSecret("limits"), static () => new BucketTable(), new GroupOptions { AgreesOnTime = true });
             var batcher = new PermitBatcher(group, TimeSpan.FromSeconds(answerTimeout), _world.Time, _log);
             batcher.Start(group);
-            var limits = new MosaikRateLimits(batcher, _log);
+            var limits = new MosaikRateLimits(batcher);
             servers.Add(new Server(node, group, limits.CreateFixedWindowLimiter("ann", TenAMinute)));
         }
 

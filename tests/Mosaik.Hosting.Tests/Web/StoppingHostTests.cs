@@ -140,7 +140,7 @@ public sealed class StoppingHostTests
     {
         new TestCluster().AddReplica(services);
         services.AddSingleton(_handler).Configure<HostOptions>(static options => options.ShutdownTimeout = ShutdownTimeout);
-        var mosaik = services.AddMosaik("shop", static options => Hosts.FastShutdown(options) with { Replicas = 1 });
+        var mosaik = services.AddProtocolNode("shop", static options => Hosts.FastShutdown(options) with { Replicas = 1 });
         mosaik.AddFunction(Export, new() { Timeout = BusyMachine.Timeout }).AddHandler<Handler>(new() { DrainTimeout = BusyMachine.Timeout });
         mosaik.AddWorkQueue<string>("exports", static options => options with { WriteTimeout = BusyMachine.Timeout, Lease = BusyMachine.Timeout }).AddWorker<Handler>();
     }

@@ -192,13 +192,12 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
     }
 
     [Fact]
-    public async Task Policies_with_the_same_numbers_are_kept_apart_by_a_name_and_the_log_asks_for_one()
+    public async Task Policies_with_the_same_numbers_are_kept_apart_by_a_name()
     {
         for (var i = 0; i < 10; i++)
             await farm.Http.GetStringAsync(new Uri(Servers[0].Url, "/fixed?user=carl"));
         Assert.Equal("ok", await farm.Http.GetStringAsync(new Uri(Servers[0].Url, "/named?user=carl")));
         Assert.False((await farm.Http.GetAsync(new Uri(Servers[0].Url, "/alike?user=carl"))).IsSuccessStatusCode);
-        Assert.Single(Servers[0].Log.Warnings, static line => line.Contains("Name each limit", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
+using Mosaik.Hosting.Tests;
 using ZiggyCreatures.Caching.Fusion;
 using ZiggyCreatures.Caching.Fusion.Serialization.SystemTextJson;
 
@@ -169,7 +170,7 @@ public sealed class BackplaneTests : IAsyncDisposable
             cache.WithDistributedCache(_secondLevel, new FusionCacheSystemTextJsonSerializer());
         builder.Services.AddFusionCache("other").WithMosaikBackplane()
             .WithDefaultEntryOptions(static o => o.AllowBackgroundBackplaneOperations = false);
-        builder.Services.AddMosaik("fusion", static o => o with { Discovery = o.Discovery with { GracefulDepartureWindow = TimeSpan.Zero } });
+        builder.Services.AddProtocolNode("fusion", static o => o with { Discovery = o.Discovery with { GracefulDepartureWindow = TimeSpan.Zero } });
         var host = builder.Build();
         _hosts.Add(host);
         await host.StartAsync();

@@ -31,6 +31,7 @@ public sealed class RestoreDrillTests(ITestOutputHelper output) : IDisposable
     [Fact, Slow]
     public async Task Each_group_is_restored_to_a_recent_prefix_of_its_history()
     {
+        await File.WriteAllTextAsync(Path.Combine(_folder.FullName, "mosaik-backup"), ""); // marks the backup's volume
         await StartAsync();
         var counts = new int[Kinds.Length];
         for (var round = 1; round <= Rounds; round++)

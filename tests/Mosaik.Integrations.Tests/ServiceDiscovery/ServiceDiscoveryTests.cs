@@ -5,6 +5,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.ServiceDiscovery;
+using Mosaik.Hosting.Tests;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.ServiceDiscovery.Protocol;
@@ -108,7 +109,7 @@ public sealed class ServiceDiscoveryTests : IAsyncDisposable
         Assert.Throws<ArgumentException>("urls", static () => new ServiceCollection().AddMosaikServiceAnnouncement("stock", "stock-1:80"));
 
         var builder = Host.CreateEmptyApplicationBuilder(null);
-        builder.Services.AddMosaikServiceAnnouncement("stock").AddMosaik(_network, static o => o with { BindAddresses = [new(IPAddress.Loopback, 0)] });
+        builder.Services.AddMosaikServiceAnnouncement("stock").AddProtocolNode(_network, static o => o with { BindAddresses = [new(IPAddress.Loopback, 0)] });
         using var worker = builder.Build();
         var error = await Assert.ThrowsAsync<MosaikConfigurationException>(() => worker.StartAsync());
         Assert.Contains("no web server", error.Message, StringComparison.Ordinal);
@@ -144,7 +145,7 @@ public sealed class ServiceDiscoveryTests : IAsyncDisposable
             ["Mosaik:Listen"] = "127.0.0.1:0",
             ["Mosaik:Peers"] = _apps.Count == 0 ? null : _apps[0].Services.GetRequiredService<Network>().Local.Address.ToString(),
         });
-        builder.Services.AddRouting().AddMosaik(_network);
+        builder.Services.AddRouting().AddProtocolNode(_network);
         add(builder.Services);
         var app = builder.Build();
         _apps.Add(app);

@@ -142,7 +142,7 @@ public sealed class SiloTests : IDisposable
     private IHost Build(Action<IServiceCollection> add, string peer) => Hosts.Build(
         services =>
         {
-            services.AddSingleton<ILoggerProvider>(_log).AddMosaik("shop", Hosts.FastShutdown);
+            services.AddSingleton<ILoggerProvider>(_log).AddProtocolNode("shop", Hosts.FastShutdown);
             add(services);
         },
         "Replicas=3",

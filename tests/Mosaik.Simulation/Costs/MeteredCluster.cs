@@ -88,7 +88,7 @@ internal sealed class MeteredCluster : ILoggerFactory, ILogger
             _hosts.Add(_network.AddHost());
         var (host, name) = (_hosts[number], $"n{number}");
         var seeds = Nodes.Where(static node => !node.Completion.IsCompleted).Take(Replicas);
-        var started = await Network.StartAsync("costs", options with
+        var started = await ProtocolNode.StartAsync("costs", options with
         {
             Replicas = Replicas,
             DefaultName = name,

@@ -189,7 +189,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
             MeterFactory = _meters,
             TransportFactory = _transports.CreateTransport,
         };
-        var process = await Network.StartAsync(_network, options).ConfigureAwait(false);
+        var process = await ProtocolNode.StartAsync(_network, options).ConfigureAwait(false);
         if (!node.ShouldRun || run != node.Runs)
         {
             process.Abort(); // stopped while it was starting

@@ -12,7 +12,10 @@ namespace Mosaik.Tests.Backups;
 public sealed class BackupDestinationTests : IDisposable
 {
     private readonly DirectoryInfo _store = Directory.CreateTempSubdirectory(), _data = Directory.CreateTempSubdirectory();
-    private readonly SimulatedWorld _world = new();
+    private readonly SimulatedWorld _world = new()
+    {
+        CompleteOptions = static options => options.Origin.Section is null ? ProtocolNode.Configure(options) : options, // see ApplySafeDefaults
+    };
 
     private NetworkOptions Options => new()
     {
@@ -162,7 +165,11 @@ public sealed class BackupDestinationTests : IDisposable
         StringComparison.Ordinal);
 
     private static NetworkOptions ApplySafeDefaults(NetworkOptions options, bool hasDurableGroups = true) =>
-        new ClusterRequirements(options with { Allow = options.Allow | Allowances.OpenNetwork }, isHosted: true, isDevelopment: false).Apply(hasDurableGroups);
+        ClusterRequirements.Apply(options with
+        {
+            Allow = options.Allow | Allowances.OpenNetwork,
+            Origin = new() { Section = "Mosaik", FindStorageRules = () => hasDurableGroups ? ClusterRequirements.StorageRules : Allowances.None },
+        });
 
     private static IEnumerable<Finding> GetFindings(Network node) => Assert.IsType<NodeBackup>(node.Groups.Context.Backup).GetFindings();
 

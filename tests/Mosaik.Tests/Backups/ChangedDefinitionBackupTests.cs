@@ -40,7 +40,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         await WaitAsync();
         await node.DisposeAsync();
 
-        node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup, Policy = new() { IsStrict = name is not null } });
+        node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
         var changed = node.Groups.Join(StoredWorld.Key, new Tally(changesSignature ? "v2" : "v1"), options with { RepeatableCalls = !changesSignature });
         await WaitAsync();
         Assert.False(changed.IsOnline);
@@ -66,7 +66,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         {
             await WaitAsync();
             await node.DisposeAsync();
-            node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup, Policy = new() { IsStrict = isHosted } });
+            node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
             var group = node.Groups.Join(StoredWorld.Key, new TypedTally("v2"), options with { Migration = declaration });
             await WaitAsync();
             Assert.True(group.IsOnline && node.CheckReadiness().IsReady, $"{node.CheckReadiness()}");
@@ -98,12 +98,11 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         Assert.True(orders.When.Online().IsMet);
     });
 
-    [Theory]
-    [InlineData(false), InlineData(true)]
-    public void A_process_opens_one_tenant_after_another(bool isStrict) => _world.Run(async () =>
+    [Fact]
+    public void A_process_opens_one_tenant_after_another() => _world.Run(async () =>
     {
         var (_, options) = await StartClusterAsync(Options);
-        var node = await _world.StartAsync("shop", options with { Policy = new() { IsStrict = isStrict } });
+        var node = await _world.StartAsync("shop", options);
         Open(node, "other", secret: null);
         foreach (var tenant in (string[])["a", "b", "c"])
             await WriteAndCloseAsync(Open(node, "orders", tenant));
@@ -148,7 +147,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
     {
         foreach (var room in (string[])["a", "b"])
         {
-            await using var node = await _world.StartAsync("shop", StoredOptions with { Policy = new() { IsStrict = true } });
+            await using var node = await _world.StartAsync("shop", StoredOptions);
             Open(node, "other", secret: null);
             var group = node.Groups.Join(GroupKey.FromName(StoreId.From("room"), UniqueId.From(room)), new Tally(), new GroupOptions { Name = "room", AllowEmptyStart = room == "b" });
             await WaitAsync();

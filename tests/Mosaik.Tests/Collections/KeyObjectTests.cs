@@ -7,7 +7,7 @@ namespace Mosaik.Tests.Collections;
 /// <summary>Keys that the application can modify, and keys that are equal although their bytes differ.</summary>
 public sealed class KeyObjectTests : IDisposable
 {
-    private readonly SimulatedWorld _world = new();
+    private readonly SimulatedWorld _world = Worlds.CreateAsShipped();
     private readonly ListLogger _log = new();
 
     private NetworkOptions Safe => NetworkOptions.SafeDefaults with { Replicas = 1, Allow = Allowances.NoPersistence, LoggerFactory = _log };
@@ -33,13 +33,6 @@ public sealed class KeyObjectTests : IDisposable
     [Fact]
     public void Immutable_keys_are_decoded_only_once() => _world.Run(async () =>
         Assert.All(await FillAsync((await _world.StartAsync("shop", Safe)).Collections, "apple"), static read => Assert.Same(read(), read())));
-
-    [Fact]
-    public void A_database_copies_mutable_keys_without_the_safe_defaults() => _world.Run(async () =>
-    {
-        var read = (await FillAsync<byte[]>((await _world.StartAsync("shop", new() { Replicas = 1 })).Collections, [1]))[^1];
-        Assert.NotSame(read(), read());
-    });
 
     [Fact]
     public void A_key_type_with_a_DateTime_gets_one_warning() => _world.Run(async () =>

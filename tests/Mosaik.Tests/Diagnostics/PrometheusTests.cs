@@ -59,7 +59,7 @@ public sealed partial class PrometheusTests
     public async Task Every_counter_is_there_before_its_first_event()
     {
         using var meters = new OneMeter(); // a separate meter, because nodes of other tests have instruments that this node lacks
-        await using var node = await Network.StartAsync(
+        await using var node = await ProtocolNode.StartAsync(
             "prometheus-9", new NetworkOptions { BindAddresses = [AnyPort], PrometheusEndpoint = AnyPort, MeterFactory = meters }, Cancel);
         await using var producer = node.Streams.Produce<int>("out");
         await using var consumer = node.Streams.Consume<int>("in");
@@ -162,7 +162,7 @@ public sealed partial class PrometheusTests
         other.Start();
         var at = (IPEndPoint)other.LocalEndpoint;
         var log = new ListLogger();
-        await using var node = await Network.StartAsync(
+        await using var node = await ProtocolNode.StartAsync(
             "prometheus-11",
             new NetworkOptions { BindAddresses = [AnyPort], PrometheusEndpoint = at, WaitForPrometheusEndpoint = true, LoggerFactory = log },
             Cancel);
@@ -221,7 +221,7 @@ public sealed partial class PrometheusTests
     /// <summary>Starts a node with a producer, so that it has metrics.</summary>
     private static async Task<Network> StartAsync(string name, IPEndPoint metrics)
     {
-        var node = await Network.StartAsync(
+        var node = await ProtocolNode.StartAsync(
             NetworkId.From(name), new NetworkOptions { BindAddresses = [AnyPort], PrometheusEndpoint = metrics }, Cancel);
         node.Streams.Produce<string>();
         return node;

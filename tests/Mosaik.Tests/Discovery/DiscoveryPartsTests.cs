@@ -267,7 +267,7 @@ public sealed class DiscoveryPartsTests
     public async Task Options_that_cannot_work_are_refused_before_anything_starts(string property, DiscoveryOptions options)
     {
         var e = await Assert.ThrowsAsync<MosaikConfigurationException>(
-            async () => await Network.StartAsync("my-app", new NetworkOptions { Discovery = options }));
+            async () => await ProtocolNode.StartAsync("my-app", new NetworkOptions { Discovery = options }));
         Assert.Equal($"DiscoveryOptions.{property}", e.Property);
     }
 

@@ -33,6 +33,9 @@ internal sealed class DiscoveryWorld : IDisposable
     /// <summary>The number of open connections. The transport counts each side separately.</summary>
     public int OpenConnections => (_transports.OpenConnections + 1) / 2;
 
+    /// <summary>Adds the settings that the tests do not state for each node.</summary>
+    public Func<NetworkOptions, NetworkOptions> CompleteOptions { get; init; } = ProtocolNode.Configure;
+
     public long NowMs => Scheduler.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>Runs a scenario; it must end within an hour of virtual time.</summary>
@@ -60,7 +63,7 @@ internal sealed class DiscoveryWorld : IDisposable
             options = options with { SecretKey = SecretKey.Random(_random.Stream($"keys/{n}/{name}")) };
         gossip ??= static n => n.CreateGossip();
         var node = await Network.StartAsync(
-            network ?? Id, options, n => [.. Network.CreateSubsystems(n, gossip), .. more is null ? [] : (ISubsystem[])[more(n)]], default);
+            network ?? Id, CompleteOptions(options), n => [.. Network.CreateSubsystems(n, gossip), .. more is null ? [] : (ISubsystem[])[more(n)]], default);
         _nodes.Add(node);
         return node;
     }

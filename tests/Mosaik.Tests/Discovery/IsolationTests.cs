@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Mosaik.Diagnostics;
+using Mosaik.Groups;
 using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Discovery;
@@ -10,7 +11,8 @@ public sealed class IsolationTests : IDisposable
 {
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
 
-    private readonly DiscoveryWorld _world = new();
+    // The usual settings allow NoPeers, which silences the report.
+    private readonly DiscoveryWorld _world = new() { CompleteOptions = static options => options with { RustCompatible = true, ReportsHealth = false } };
     private readonly ListLogger _log = new();
 
     private IEnumerable<(int Id, LogLevel Level, string Text)> Reports => _log.Lines.Where(static line => line.Id == 2901);
@@ -21,12 +23,12 @@ public sealed class IsolationTests : IDisposable
     [InlineData("producer"), InlineData("consumer"), InlineData("collection")]
     public void A_wait_is_reported_once_and_the_finding_lasts_until_a_peer_connects(string waiter) => _world.Run(async () =>
     {
-        var node = await StartAsync(static options => options with { Replicas = 3 });
+        var node = await StartAsync(static options => options);
         _ = waiter switch
         {
             "producer" => node.Streams.Produce<int>(),
             "consumer" => node.Streams.Consume<int>(),
-            _ => (object)node.Collections.Map<int, int>("stock"),
+            _ => (object)node.Collections.Map<int, int>("stock", new() { Safety = Safety.Majority(3) }),
         };
         await _world.DelayAsync(Minute);
         var (_, level, text) = Assert.Single(Reports);

@@ -434,7 +434,7 @@ public sealed class NodeDiscoveryTests
     public async Task Nodes_sync_and_ping_over_udp()
     {
         var options = new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
-        await using Network a = await Network.StartAsync("udp", options), b = await Network.StartAsync("udp", options);
+        await using Network a = await ProtocolNode.StartAsync("udp", options), b = await ProtocolNode.StartAsync("udp", options);
         a.Discovery.AddTags("left");
         await b.SyncWithAsync(a.Local.Address);
         Assert.Equal([(Tag)"left"], b.Discovery.Catalog.Get(a.Local.Id)!.Tags);

@@ -27,6 +27,7 @@ public sealed class ReachTests : IDisposable
     private NetworkOptions Offline => Machine with
     {
         Reach = Reach.LocalNetwork,
+        Allow = Allowances.OpenNetwork,
         MdnsInterfaces = ["missing0"],
         BindAddresses = [new(IPAddress.Loopback, 0)],
         LoggerFactory = new ListLogger(),

@@ -38,8 +38,8 @@ public sealed class FunctionWireTests
     public async Task Small_and_large_calls_pass_a_handler_that_blocks_its_thread()
     {
         var options = new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
-        await using var server = await Network.StartAsync("functions", options);
-        await using var client = await Network.StartAsync("functions", options);
+        await using var server = await ProtocolNode.StartAsync("functions", options);
+        await using var client = await ProtocolNode.StartAsync("functions", options);
         using var release = new ManualResetEventSlim();
         var echo = new FunctionDefinition<byte[], byte[]>("echo");
         server.Functions.Serve(echo, (bytes, call) =>

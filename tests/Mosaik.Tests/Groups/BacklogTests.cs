@@ -122,7 +122,7 @@ public sealed class BacklogTests : IDisposable
     [Theory, InlineData("Apply"), InlineData("Query")]
     public async Task A_call_that_outlasts_the_election_timeout_is_named(string method)
     {
-        await using var node = await Network.StartAsync(
+        await using var node = await ProtocolNode.StartAsync(
             "slow calls", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)], LoggerFactory = _log });
         var consensus = new ConsensusOptions { ElectionTimeout = TimeSpan.FromMilliseconds(800), BootstrapDelay = TimeSpan.FromMilliseconds(1) };
         var machine = new Batcher { Wait = name => Assert.True(name != method || SpinWait.SpinUntil(IsLogged, BusyMachine.Timeout)) };

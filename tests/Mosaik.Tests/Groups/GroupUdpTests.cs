@@ -88,7 +88,7 @@ public sealed class GroupUdpTests
         }
     }
 
-    private static ValueTask<Network> StartAsync() => Network.StartAsync(
+    private static ValueTask<Network> StartAsync() => ProtocolNode.StartAsync(
         "groups over udp",
         new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)], Groups = UdpGroupEnvironment.LongHandshakeTimeout });
 

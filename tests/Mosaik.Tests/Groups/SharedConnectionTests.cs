@@ -159,8 +159,8 @@ public sealed class SharedConnectionTests : IDisposable
             Groups = UdpGroupEnvironment.LongHandshakeTimeout,
         };
         var network = NetworkId.From(Guid.NewGuid().ToString());
-        await using var one = await Network.StartAsync(network, options);
-        await using var other = await Network.StartAsync(network, options);
+        await using var one = await ProtocolNode.StartAsync(network, options);
+        await using var other = await ProtocolNode.StartAsync(network, options);
         var longTimeouts = new GroupOptions
         {
             Consensus = new() { HeartbeatInterval = TimeSpan.FromSeconds(30), ElectionTimeout = TimeSpan.FromMinutes(5) },

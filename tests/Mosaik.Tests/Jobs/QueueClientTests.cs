@@ -13,7 +13,10 @@ namespace Mosaik.Tests.Jobs;
 /// <summary>Clients of a work queue, on complete nodes in virtual time.</summary>
 public sealed partial class QueueClientTests : IDisposable
 {
-    private readonly SimulatedWorld _world = new(seed: 101);
+    private readonly SimulatedWorld _world = new(seed: 101)
+    {
+        CompleteOptions = static options => options.Allow == Allowances.OpenNetwork ? options : ProtocolNode.Configure(options), // a client needs no other allowance
+    };
     private readonly List<Network> _members = [];
     private readonly List<WorkQueue<string>> _queues = [];
 

@@ -21,7 +21,7 @@ public sealed class ConcurrentShutdownTests
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(Token);
             stop.CancelAfter(TimeSpan.FromMilliseconds(i * 0.5));
             var options = new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
-            await AssertCompletesAsync(Task.Run(async () => await (await Network.StartAsync("ending", options, stop.Token)).DisposeAsync(), Token));
+            await AssertCompletesAsync(Task.Run(async () => await (await ProtocolNode.StartAsync("ending", options, stop.Token)).DisposeAsync(), Token));
         }
     }
 
@@ -96,7 +96,7 @@ public sealed class ConcurrentShutdownTests
             OnlineTimeout = TimeSpan.MaxValue,
             ShutdownTimeout = TimeSpan.MaxValue,
         };
-        var node = await Network.StartAsync("patient", options, Token);
+        var node = await ProtocolNode.StartAsync("patient", options, Token);
         await node.DisposeAsync().AsTask().WaitAsync(WaitTimeout, Token);
         await node.Completion;
     }

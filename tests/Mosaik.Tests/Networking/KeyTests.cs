@@ -179,14 +179,14 @@ public sealed class KeyTests : IDisposable
     public async Task Over_QUIC_a_node_is_found_without_its_id_and_asks_for_the_key()
     {
         var (id, options) = (NetworkId.Random(), new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)] });
-        await using var first = await Network.StartAsync(id, options with { Key = Key });
-        await using var second = await Network.StartAsync(id, options with { Key = Key, Peers = [$"dns:{first.Local.Address.EndPoints.Single()}"] });
+        await using var first = await ProtocolNode.StartAsync(id, options with { Key = Key });
+        await using var second = await ProtocolNode.StartAsync(id, options with { Key = Key, Peers = [$"dns:{first.Local.Address.EndPoints.Single()}"] });
         await using var producer = first.Streams.Produce<string>();
         await using var consumer = second.Streams.Consume<string>();
         await producer.When.Subscribed().WaitAsync().AsTask().WaitAsync(BusyMachine.Timeout);
         Assert.Equal(first.Local.Id, await first.Local.Endpoint.IdentifyAsync(first.Local.Address.EndPoints.Single(), WireProtocol.Ping.Alpn));
 
-        await using var open = await Network.StartAsync(id, options);
+        await using var open = await ProtocolNode.StartAsync(id, options);
         var refusal = await Assert.ThrowsAsync<LinkException>(async () => await open.Discovery.PingAsync(first.Local.Address));
         Assert.Equal(CloseCode.WrongKey, refusal.RemoteCode);
         var failure = await Assert.ThrowsAsync<LinkException>(async () => await first.Discovery.PingAsync(open.Local.Address));

@@ -48,7 +48,7 @@ public sealed class NetworkTests : IDisposable
     public async Task An_invalid_option_is_named_before_anything_is_bound(string property, NetworkOptions options)
     {
         options = options with { TransportFactory = _ => throw new InvalidOperationException("bound") };
-        var error = await Assert.ThrowsAsync<MosaikConfigurationException>(async () => await Network.StartAsync(App, options));
+        var error = await Assert.ThrowsAsync<MosaikConfigurationException>(async () => await ProtocolNode.StartAsync(App, options));
         Assert.Equal($"NetworkOptions.{property}", error.Property);
         Assert.Contains(property, error.Message, StringComparison.Ordinal);
     }
@@ -94,9 +94,9 @@ public sealed class NetworkTests : IDisposable
     [Fact]
     public async Task A_missing_network_id_is_refused()
     {
-        var error = await Assert.ThrowsAsync<MosaikConfigurationException>(async () => await Network.StartAsync(default));
+        var error = await Assert.ThrowsAsync<MosaikConfigurationException>(async () => await ProtocolNode.StartAsync(default));
         Assert.Equal("networkId", error.Property);
-        error = await Assert.ThrowsAsync<MosaikConfigurationException>(async () => await Network.StartAsync(""));
+        error = await Assert.ThrowsAsync<MosaikConfigurationException>(async () => await ProtocolNode.StartAsync(""));
         Assert.Equal("networkId must not be an empty string; pass the name of the network.", error.Message);
     }
 
@@ -104,7 +104,7 @@ public sealed class NetworkTests : IDisposable
     public void Starts_is_online_and_stops() => Run(async () =>
     {
         var key = SecretKey.FromText("me");
-        var network = await Network.StartAsync(App, Options() with { SecretKey = key });
+        var network = await ProtocolNode.StartAsync(App, Options() with { SecretKey = key });
         Assert.Equal(App, network.NetworkId);
         Assert.Equal((App, key.PeerId, key), (network.Local.NetworkId, network.Local.Id, network.Local.SecretKey));
         Assert.True(network.Local.IsOnline);
@@ -125,8 +125,8 @@ public sealed class NetworkTests : IDisposable
     [Fact]
     public void A_node_without_a_key_gets_a_fresh_one() => Run(async () =>
     {
-        await using var a = await Network.StartAsync(App, Options());
-        await using var b = await Network.StartAsync(App, Options());
+        await using var a = await ProtocolNode.StartAsync(App, Options());
+        await using var b = await ProtocolNode.StartAsync(App, Options());
         Assert.NotEqual(a.Local.Id, b.Local.Id);
     });
 
@@ -160,7 +160,7 @@ public sealed class NetworkTests : IDisposable
     {
         var steps = new List<string>();
         using var cancel = new CancellationTokenSource();
-        var starting = Network.StartAsync(
+        var starting = ProtocolNode.StartAsync(
             App,
             Options(),
             n => [new Subsystem("a", steps, n) { OnStart = Never }],
@@ -326,7 +326,7 @@ public sealed class NetworkTests : IDisposable
         var steps = new List<string>();
         var transport = new ChangingAddressTransport();
         var before = _scheduler.Now;
-        var network = await Network.StartAsync(
+        var network = await ProtocolNode.StartAsync(
             App, Options() with { TransportFactory = transport.Bind }, n => [new Subsystem("a", steps, n)], default);
         Assert.Equal(5, (_scheduler.Now - before).TotalSeconds, 0.01);
         Assert.False(network.Local.IsOnline);
@@ -348,9 +348,9 @@ public sealed class NetworkTests : IDisposable
     public void A_bind_failure_reports_the_address_in_use() => Run(async () =>
     {
         var endPoint = new IPEndPoint(IPAddress.Parse("10.1.0.77"), 4000);
-        await using var first = await Network.StartAsync(App, Options() with { BindAddresses = [endPoint] });
+        await using var first = await ProtocolNode.StartAsync(App, Options() with { BindAddresses = [endPoint] });
         var error = await Assert.ThrowsAsync<NetworkBindException>(async () =>
-            await Network.StartAsync(App, Options() with { BindAddresses = [endPoint] }));
+            await ProtocolNode.StartAsync(App, Options() with { BindAddresses = [endPoint] }));
         Assert.Equal(endPoint, error.EndPoint);
         Assert.IsType<SocketException>(error.InnerException);
     });
@@ -364,7 +364,7 @@ public sealed class NetworkTests : IDisposable
     };
 
     private ValueTask<Network> Start(Func<Network, IEnumerable<ISubsystem>> compose) =>
-        Network.StartAsync(App, Options(), compose, default);
+        ProtocolNode.StartAsync(App, Options(), compose, default);
 
     // Avoids Task.Delay, which resumes on the thread pool when it is canceled.
     private async ValueTask ThreeSeconds(CancellationToken token) =>

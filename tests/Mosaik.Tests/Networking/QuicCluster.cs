@@ -50,7 +50,7 @@ internal sealed class QuicCluster : IDisposable
             Scheduler = _scheduler,
             Random = _random.Stream($"node/{_hosts.Count}"),
         };
-        _nodes.Add(await Network.StartAsync("cluster", configure?.Invoke(options) ?? options));
+        _nodes.Add(await ProtocolNode.StartAsync("cluster", configure?.Invoke(options) ?? options));
         return _nodes[^1];
     }
 

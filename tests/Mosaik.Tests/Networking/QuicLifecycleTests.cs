@@ -195,6 +195,6 @@ public sealed class QuicLifecycleTests : IDisposable
             SocketFactory = host.OpenSocket,
             Discovery = new() { BootstrapPeers = known is null ? [] : [known.Local.Address] },
         };
-        return Network.StartAsync(App, adjust?.Invoke(options) ?? options);
+        return ProtocolNode.StartAsync(App, adjust?.Invoke(options) ?? options);
     }
 }

@@ -39,7 +39,7 @@ public sealed class QuicNodeTests
     public async Task An_unknown_network_interface_is_logged()
     {
         var log = new ListLogger();
-        await using var network = await Network.StartAsync(App, new NetworkOptions
+        await using var network = await ProtocolNode.StartAsync(App, new NetworkOptions
         {
             BindAddresses = [new(IPAddress.Loopback, 0)],
             Mdns = true,
@@ -172,8 +172,8 @@ public sealed class QuicNodeTests
     public async Task Nodes_exchange_messages_over_udp()
     {
         var options = new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
-        await using var server = await Network.StartAsync(App, options, n => [new EchoSubsystem(n)], default);
-        await using var client = await Network.StartAsync(App, options);
+        await using var server = await ProtocolNode.StartAsync(App, options, n => [new EchoSubsystem(n)], default);
+        await using var client = await ProtocolNode.StartAsync(App, options);
         Assert.True(client.Local.IsOnline);
         Assert.All(server.Local.Address.EndPoints, e => Assert.Equal(IPAddress.Loopback, e.Address));
         await using var link = await client.Local.OpenLinkAsync(WireProtocol.Ping, server.Local.Address, default, default);
@@ -192,7 +192,7 @@ public sealed class QuicNodeTests
     [Fact]
     public async Task A_node_on_all_interfaces_publishes_usable_addresses()
     {
-        await using var network = await Network.StartAsync(App, new NetworkOptions { OnlineTimeout = TimeSpan.FromSeconds(30) });
+        await using var network = await ProtocolNode.StartAsync(App, new NetworkOptions { OnlineTimeout = TimeSpan.FromSeconds(30) });
         Assert.True(network.Local.IsOnline);
         var published = network.Local.Address.EndPoints.ToArray();
         Assert.NotEmpty(published);
@@ -207,10 +207,10 @@ public sealed class QuicNodeTests
     [Fact]
     public async Task A_bind_failure_reports_the_udp_port_in_use()
     {
-        await using var first = await Network.StartAsync(
+        await using var first = await ProtocolNode.StartAsync(
             App, new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
         var taken = first.Local.Endpoint.LocalEndPoints[0];
-        var error = await Assert.ThrowsAsync<NetworkBindException>(async () => await Network.StartAsync(
+        var error = await Assert.ThrowsAsync<NetworkBindException>(async () => await ProtocolNode.StartAsync(
             App, new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0), taken] }));
         Assert.Equal(taken, error.EndPoint);
     }
@@ -260,9 +260,9 @@ public sealed class QuicNodeTests
         public InMemoryDatagramNetwork Net => field ??= new(Scheduler.TimeProvider, _seed.Stream("net"));
 
         public ValueTask<Network> StartServerAsync() =>
-            Network.StartAsync(App, Options(), n => [new EchoSubsystem(n)], default);
+            ProtocolNode.StartAsync(App, Options(), n => [new EchoSubsystem(n)], default);
 
-        public ValueTask<Network> StartAsync() => Network.StartAsync(App, Options());
+        public ValueTask<Network> StartAsync() => ProtocolNode.StartAsync(App, Options());
 
         public void Partition() => Net.Links.Partition([_hosts[0].Address], [_hosts[1].Address]);
 

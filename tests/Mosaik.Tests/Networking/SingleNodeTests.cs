@@ -2,7 +2,6 @@ using System.Net;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Storage.Driver;
-using Mosaik.Testing;
 
 namespace Mosaik.Tests.Networking;
 
@@ -68,20 +67,20 @@ public sealed class SingleNodeTests : IDisposable
     public void Any_network_setting_keeps_its_meaning()
     {
         var single = Alone("data");
-        Assert.True(SingleNode.IsRequested(single));
+        Assert.All([single, single with { Replicas = null }], static options => Assert.True(SingleNode.KeepOnMachine(options).Policy.IsSoleNode));
         NetworkOptions[] others =
         [
-            single with { Key = Key }, single with { Allow = Allowances.OpenNetwork }, single with { Replicas = null }, single with { Replicas = 3 },
+            single with { Key = Key }, single with { Allow = Allowances.OpenNetwork }, single with { RustCompatible = true }, single with { Replicas = 3 },
             single with { Reach = Reach.ThisMachine }, single with { Mdns = true }, single with { Peers = ["dns:127.0.0.1:7001"] },
             single with { BindAddresses = [new(IPAddress.Any, 7001)] }, single with { Relay = RelayMode.Default },
         ];
-        Assert.All(others, static options => Assert.False(SingleNode.IsRequested(options)));
+        Assert.All(others, static options => Assert.Same(options, SingleNode.KeepOnMachine(options)));
     }
 
     [Fact]
     public void A_single_node_is_alone_in_a_simulated_world_and_grows_into_a_cluster()
     {
-        using var world = new SimulatedWorld();
+        using var world = Worlds.CreateAsShipped();
         world.Run(async () =>
         {
             await using (var other = await world.StartAsync("shop"))

@@ -22,7 +22,7 @@ public sealed class UserCodeIsolationTests
     {
         await using var nodes = new LoopbackNodes();
         using var logger = new ThrowingLogger(level);
-        var node = await Network.StartAsync(nodes.Id, Options() with { LoggerFactory = logger }, Token);
+        var node = await ProtocolNode.StartAsync(nodes.Id, Options() with { LoggerFactory = logger }, Token);
         logger.IsDisposed = true;
         var other = await nodes.StartAsync();
         await other.SyncWithAsync(node.Local.Address, Token);
@@ -53,7 +53,7 @@ public sealed class UserCodeIsolationTests
         });
         listener.SetMeasurementEventCallback<double>(static (_, _, _, _) => throw new InvalidOperationException("The exporter is gone."));
         listener.Start();
-        var node = await Network.StartAsync(nodes.Id, Options() with { MeterFactory = meters }, Token);
+        var node = await ProtocolNode.StartAsync(nodes.Id, Options() with { MeterFactory = meters }, Token);
         var other = await nodes.StartAsync();
         await other.SyncWithAsync(node.Local.Address, Token);
         await AssertStreamDeliversAsync(node, other);
@@ -75,7 +75,7 @@ public sealed class UserCodeIsolationTests
     {
         await using var nodes = new LoopbackNodes();
         var log = new ListLogger();
-        var node = await Network.StartAsync(
+        var node = await ProtocolNode.StartAsync(
             nodes.Id, Options() with { LoggerFactory = log, ShutdownTimeout = TimeSpan.FromSeconds(1) }, Token);
         using var answer = new ManualResetEventSlim();
         var asked = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -103,7 +103,7 @@ public sealed class UserCodeIsolationTests
     public async Task A_callback_can_dispose_its_node_synchronously()
     {
         await using var nodes = new LoopbackNodes();
-        var node = await Network.StartAsync(nodes.Id, Options() with { ShutdownTimeout = TimeSpan.FromSeconds(1) }, Token);
+        var node = await ProtocolNode.StartAsync(nodes.Id, Options() with { ShutdownTimeout = TimeSpan.FromSeconds(1) }, Token);
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         node.Streams.Produce(new ProducerOptions<int>
         {

@@ -175,9 +175,8 @@ internal sealed class HealingScenario(int run) : IDisposable
     {
         await _service.StartAsync(pod, options => options with
         {
-            HasSafeDefaults = true,
-            Format = NetworkOptions.SafeDefaults.Format,
-            ReportsHealth = NetworkOptions.SafeDefaults.ReportsHealth,
+            Format = Mosaik.Primitives.DatumFormat.Json(),
+            ReportsHealth = true,
             Key = "5f1c9be27a40d3866e0b4c71f9a2d85307be6c14a9f3d2708c5e1b6a94d70f32",
             Allow = Allowances.NoPersistence, // the simulated volume has no path
             Name = $"shop-{pod}",

@@ -7,7 +7,10 @@ namespace Mosaik.Tests.Tables;
 /// <summary>The mistakes for which a transaction fails or warns, and the correct programs that resemble them.</summary>
 public sealed class TransactionRuleTests : IDisposable
 {
-    private readonly SimulatedWorld _world = new();
+    private readonly SimulatedWorld _world = new()
+    {
+        CompleteOptions = static options => ProtocolNode.Configure(options) with { Allow = Allowances.OpenNetwork | Allowances.NoPeers | Allowances.NoPersistence | Allowances.EarlyReads },
+    };
 
     public static TheoryData<TransactionApi> Apis => new(Enum.GetValues<TransactionApi>());
 

@@ -13,16 +13,14 @@ namespace Mosaik.Tests.Tickets;
 public sealed class JwtRenewalTests
 {
     [Fact]
-    public void A_validator_that_admits_copied_tokens_warns_once_unless_that_is_allowed() => Run(async w =>
+    public void A_validator_that_admits_copied_tokens_is_refused_unless_that_is_allowed() => Run(async w =>
     {
         var (_, members) = Make(w);
         var shared = members with { Subject = "shop" };
         await using var safe = w.Server.Streams.Produce("safe", new ProducerOptions<int> { Tickets = [members, shared with { NodeClaim = "aud" }, shared with { AllowSharedTokens = true }] });
-        await using var producer = w.Server.Streams.Produce("s", new ProducerOptions<int> { Tickets = [shared, shared] });
-        await using var listener = w.Listen(new() { Tickets = [shared with { }] });
-        await using var group = w.Server.Groups.Join(GroupKey.FromSecret("key"), new() { Tickets = [shared with { }] });
-        await w.DelayAsync(1);
-        Assert.Equal(3, w.Log.Lines.Count(static line => line.Id == 2310));
+        Assert.Throws<MosaikConfigurationException>(() => w.Server.Streams.Produce("s", new ProducerOptions<int> { Tickets = [members, shared] }));
+        Assert.Throws<MosaikConfigurationException>(() => w.Listen(new() { Tickets = [shared] }));
+        Assert.Throws<MosaikConfigurationException>(() => w.Server.Groups.Join(GroupKey.FromSecret("key"), new() { Tickets = [shared] }));
         Assert.Equal(shared.Signature, (shared with { AllowSharedTokens = true }).Signature);
     });
 

@@ -147,6 +147,8 @@ internal sealed class Cluster(SimulatedWorld world, Surroundings surroundings)
             Formats.JsonExceptOnFirstNode when number > 0 => new NetworkOptions { Format = DatumFormat.Json() },
             _ => new NetworkOptions(),
         };
+        if (surroundings.Formats != Formats.SafeDefaults) // releases up to 0.3 allowed early reads and shared values without the safe defaults
+            options = options with { Allow = Allowances.EarlyReads | Allowances.SharedValues };
         return options with { Name = $"node-{number}", Zone = ZoneOf(number), Replicas = surroundings.Voters, LoggerFactory = NullLoggerFactory.Instance };
     }
 }

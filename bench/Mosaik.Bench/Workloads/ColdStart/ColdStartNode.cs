@@ -33,7 +33,7 @@ internal sealed class ColdStartNode : INodeRole
         _folder = start.Variant == "services" ? new DiskFolder() : null;
 
         // A single node is configured like a user's first program, without a fixed identity key or port.
-        _network = await Network.StartAsync("bench", all.Length == 1 ? new() { BindAddresses = [new(IPAddress.Loopback, 0)] } : NodeOptions.Create(start, _folder));
+        _network = await OpenNode.StartAsync("bench", all.Length == 1 ? new() { BindAddresses = [new(IPAddress.Loopback, 0)] } : NodeOptions.Create(start, _folder));
         if (start.Variant == "services")
         {
             var database = _network.Collections.Database("main", static schema => new TwentyTables(schema));

@@ -36,8 +36,9 @@ internal sealed class CollectionMember(bool joinsLate) : INodeRole
     public static async Task<Network> JoinAsync(NodeStart start)
     {
         var localEndPoint = IPEndPoint.Parse(start.Address);
-        var network = await Network.StartAsync("bench", new NetworkOptions
+        var network = await OpenNode.StartAsync("bench", new NetworkOptions
         {
+            Allow = Allowances.SharedValues, // as in the Rust implementation, a read does not copy its value
             SecretKey = KeyOf(localEndPoint),
             BindAddresses = [localEndPoint],
             Relay = RelayMode.Disabled,

@@ -32,7 +32,7 @@ internal sealed class SnapshotPauseSide(int entries) : IWorkloadSide
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
         using var folder = new DiskFolder();
-        await using var network = await Network.StartAsync(
+        await using var network = await OpenNode.StartAsync(
             "bench", new NetworkOptions { DataDirectory = folder.Path, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
         var map = network.Collections.Map<ulong, byte[]>("bench", new CollectionOptions { Safety = Safety.Majority(1) });
         await StoredMapNode.FillAsync(map, entries);

@@ -26,7 +26,7 @@ internal sealed class StoredMapNode : INodeRole
     public async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         var (entries, heap, meter, began) = (_start.Concurrency, GC.GetTotalMemory(forceFullCollection: true), new ResourceMeter(), Stopwatch.GetTimestamp());
-        await using var network = await Network.StartAsync(
+        await using var network = await OpenNode.StartAsync(
             "bench", new NetworkOptions { DataDirectory = _start.Address, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
         var map = network.Collections.Map<ulong, byte[]>("bench", new CollectionOptions { Safety = Safety.Majority(1) });
         if (_start.Variant == Fill)

@@ -61,7 +61,7 @@ internal sealed class BenchGroup : IAsyncDisposable
     }
 
     /// <summary>Starts a node whose identity key is derived from its address.</summary>
-    public static async Task<Network> StartNodeAsync(IPEndPoint localEndPoint, string? dataDirectory, string? backup = null) => await Network.StartAsync("bench", new NetworkOptions
+    public static async Task<Network> StartNodeAsync(IPEndPoint localEndPoint, string? dataDirectory, string? backup = null) => await OpenNode.StartAsync("bench", new NetworkOptions
     {
         SecretKey = KeyOf(localEndPoint),
         DataDirectory = dataDirectory,

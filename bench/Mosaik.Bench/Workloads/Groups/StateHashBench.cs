@@ -17,7 +17,7 @@ internal static class StateHashBench
 
     public static async Task<int> RunAsync(string type)
     {
-        await using var network = await Network.StartAsync("bench", new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)] });
+        await using var network = await OpenNode.StartAsync("bench", new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)] });
         var write = Open(network, type);
         foreach (var keys in Enumerable.Range(0, Items).Chunk(512))
             await Task.WhenAll(keys.Select(write));

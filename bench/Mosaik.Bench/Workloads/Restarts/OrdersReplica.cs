@@ -22,7 +22,7 @@ internal sealed class OrdersReplica : INodeRole
 
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
-        _network = await Network.StartAsync("bench", NodeOptions.CreateWithDirectory(start, start.Variant) with { ShutdownTimeout = ShutdownTimeout });
+        _network = await OpenNode.StartAsync("bench", NodeOptions.CreateWithDirectory(start, start.Variant) with { ShutdownTimeout = ShutdownTimeout });
         _shop = _network.Collections.Database("main", static schema => new Shop(schema));
         while (!_network.CheckReadiness().IsReady)
             await Task.Delay(ProbeInterval);

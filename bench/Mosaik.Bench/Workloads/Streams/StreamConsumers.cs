@@ -18,7 +18,7 @@ internal sealed class StreamConsumers : MessageConsumers
     private static readonly TimeSpan BusyPollingTime = TimeSpan.FromMilliseconds(3);
 
     /// <summary>Starts a node on loopback or, if <paramref name="relay"/> is given, a node that is reachable only through that relay.</summary>
-    public static ValueTask<Network> StartNodeAsync(bool usesBusyPolling = false, string? relay = null) => Network.StartAsync("bench", new NetworkOptions
+    public static ValueTask<Network> StartNodeAsync(bool usesBusyPolling = false, string? relay = null) => OpenNode.StartAsync("bench", new NetworkOptions
     {
         BusyPolling = usesBusyPolling ? BusyPollingTime : default,
         BindAddresses = relay is null ? [new IPEndPoint(IPAddress.Loopback, 0)] : [],

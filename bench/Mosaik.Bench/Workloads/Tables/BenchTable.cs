@@ -20,6 +20,8 @@ internal sealed record BenchTable(DiskFolder Folder, Network Network, Table<stri
         var (folder, hasCallers) = (new DiskFolder(), localEndPoint.Equals(all[^1]));
 
         // Only the leader uploads, so a separate destination for each replica costs the same, and is deleted with the replica's folder.
+        if (backsUp)
+            await File.WriteAllTextAsync(Path.Combine(folder.Path, "mosaik-backup"), ""); // marks the backup's volume
         var network = await BenchGroup.StartNodeAsync(localEndPoint, Path.Combine(folder.Path, "data"), backsUp ? new Uri(Path.Combine(folder.Path, "backup")).AbsoluteUri : null);
         var table = network.Collections.Table<string, string>("bench", new CollectionOptions { Safety = Safety.Majority(all.Length) });
         await BenchGroup.SyncWithPeersAsync(network, all.Where(other => !other.Equals(localEndPoint)));

@@ -50,9 +50,10 @@ internal sealed record CapacityBench(int HeapMiB, int PayloadMiB, int ValueBytes
     {
         var watch = Stopwatch.StartNew();
         var (data, backup) = (Path.Combine(directory, "data"), new Uri(Path.Combine(directory, "backup")).AbsoluteUri);
+        await File.WriteAllTextAsync(Path.Combine(directory, "mosaik-backup"), ""); // marks the backup's volume
         if (phase == "restore")
             Directory.Delete(data, recursive: true);
-        await using var network = await Network.StartAsync("bench", new NetworkOptions
+        await using var network = await OpenNode.StartAsync("bench", new NetworkOptions
         {
             DataDirectory = data,
             BindAddresses = [new(IPAddress.Loopback, 0)],

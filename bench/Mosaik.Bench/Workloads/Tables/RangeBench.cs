@@ -15,7 +15,7 @@ internal static class RangeBench
 
     public static async Task<int> RunAsync()
     {
-        await using var network = await Network.StartAsync("bench", new NetworkOptions { Replicas = 1, BindAddresses = [new(IPAddress.Loopback, 0)] });
+        await using var network = await OpenNode.StartAsync("bench", new NetworkOptions { Replicas = 1, BindAddresses = [new(IPAddress.Loopback, 0)] });
         await using var table = network.Collections.Table<(int Tag, int Id), int>("bench");
         await table.RemoveStartingWithAsync(0); // activates the feature level
         foreach (var hasTtl in (bool[])[false, true])

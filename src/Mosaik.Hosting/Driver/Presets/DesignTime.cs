@@ -1,4 +1,5 @@
 using System.Net;
+using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.Groups;
 using Mosaik.Quic;
 
@@ -19,10 +20,13 @@ internal static class DesignTime
     {
         Format = options.Format,
         Replicas = 1,
+        Allow = Allowances.EarlyReads,
+        ReportsHealth = false,
+        LoggerFactory = NullLoggerFactory.Instance,
         Key = GroupKey.Generate().ToSecretText(),
         BindAddresses = [new(IPAddress.Loopback, 1)], // a placeholder: DisconnectedSocket binds nothing
         SocketFactory = static address => new DisconnectedSocket(address),
-        Policy = new() { PrepareGroup = static (group, _) => group with { IsStored = false, AllowBootstrap = true } },
+        Policy = new() { PrepareGroup = static group => group with { IsStored = false, AllowBootstrap = true } },
     };
 
     private sealed class DisconnectedSocket(IPEndPoint address) : IDatagramSocket

@@ -1,16 +1,19 @@
+using System.Net;
 using System.Reflection;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Networking;
+using Mosaik.Primitives;
 using Mosaik.Storage.Driver;
 
 namespace Mosaik.Hosting.Driver.Presets;
 
-/// <summary>Supplies the settings that <c>AddMosaikCluster</c> does not require in the Development environment (docs/guides/hosting.md#development).</summary>
+/// <summary>Supplies the settings that a host does not require in the Development environment (docs/guides/hosting.md#development).</summary>
 /// <remarks>
 /// Without settings, the application runs as a <see cref="SingleNode"/>, with its data in a local directory under the content
 /// root. The node writes an <i>address file</i> into that directory, from which the <c>mosaik</c> CLI learns how to connect.
@@ -19,13 +22,15 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
 {
     private static readonly TimeSpan LoadTimeout = TimeSpan.FromSeconds(30), LoadPollInterval = TimeSpan.FromMilliseconds(10);
 
-    // Kubernetes, Azure Container Apps, Azure App Service, Amazon ECS, Cloud Run, Fly.io and Nomad set these environment variables.
-    private static readonly string[] PlatformVariables =
-        ["KUBERNETES_SERVICE_HOST", "CONTAINER_APP_NAME", "WEBSITE_INSTANCE_ID", "ECS_CONTAINER_METADATA_URI_V4", "K_SERVICE", "FLY_MACHINE_ID", "NOMAD_ALLOC_ID"];
-
     private readonly IHostEnvironment _environment = provider.GetRequiredService<IHostEnvironment>();
     private readonly ILogger _logger = provider.Logger;
     private string? _temporaryDirectory;
+    private bool _usesLocalDirectory;
+
+    /// <summary>Whether this is a test or a workspace with a project file. Both may run on a platform for replicas without being deployed.</summary>
+    public bool IsDevelopersRun => IsTest || (Directory.Exists(_environment.ContentRootPath) && Directory.EnumerateFiles(_environment.ContentRootPath, "*.*proj").Any());
+
+    private string LocalRoot => Path.Combine(_environment.ContentRootPath, NodeAddressFile.DevelopmentDirectoryName);
 
     /// <summary>
     /// Whether a test runs the application: the clock is fake, or another executable has loaded the application's assembly.
@@ -38,14 +43,19 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
 
     public NetworkOptions AddDefaults(NetworkOptions options)
     {
+        // With NoQuorum, the node may have Available data in a local directory, which the machine directory would leave behind.
+        if (options.UsesMachineDirectory && !IsTest && !options.Allow.HasFlag(Allowances.NoQuorum))
+            return options;
         var canFindPeers = options.CanFindPeers;
-        if (options.Replicas is null && !canFindPeers)
+        if (options is { Replicas: null, RustCompatible: false } && !canFindPeers)
         {
-            ThrowIfDeployed();
+            ThrowIfDeployed(options.Origin);
             options = options with { Replicas = 1 };
         }
 
-        if (SingleNode.IsAlone(options))
+        if (options is { Key: null, RustCompatible: false, BindAddresses: [], Peers.Count: > 0, SearchesByName: false, Relay.Urls: [] } && options.Peers.All(IsLocal))
+            options = options with { BindAddresses = [new(IPAddress.Loopback, 0)] }; // a node without a key must not leave its machine
+        if (options.Replicas == 1 && SingleNode.IsUnconnected(options))
         {
             options = SingleNode.Isolate(options with
             {
@@ -60,17 +70,31 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
         var hasStableDirectoryName = port != 0 || !canFindPeers;
         var needsLocalDirectory = options.DataDirectory is null || options.Policy.IsSoleNode; // for the data, or for the CLI's address file
         var localDirectory = !IsTest && hasStableDirectoryName && needsLocalDirectory
-            ? CreateLocalDirectory(port == 0 ? networkName : FormattableString.Invariant($"{networkName}-{port}"))
+            ? Path.Combine(LocalRoot, Uri.EscapeDataString(port == 0 ? networkName : FormattableString.Invariant($"{networkName}-{port}")))
             : null;
+        var needsNoDisk = options.RustCompatible || options.Allow.HasFlag(Allowances.NoPersistence);
+        if (options.DataDirectory is null && needsNoDisk && !Directory.Exists(localDirectory)) // data that exists is never left behind
+            return options;
+        _usesLocalDirectory = localDirectory is not null;
         if (options.DataDirectory is null && localDirectory is null)
             _temporaryDirectory = Directory.CreateTempSubdirectory("mosaik-").FullName;
         return options with { DataDirectory = options.DataDirectory ?? localDirectory ?? _temporaryDirectory, AddressDirectory = localDirectory };
     }
 
+    /// <summary>Keeps the local directory out of version control. A refused node must touch no file, so this follows the start.</summary>
+    public void OnStarted()
+    {
+        if (!_usesLocalDirectory)
+            return;
+        var path = Path.Combine(Directory.CreateDirectory(LocalRoot).FullName, ".gitignore");
+        using var gitIgnore = new FileStream(path, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite);
+        gitIgnore.Write("*\n"u8);
+    }
+
     /// <summary>Logs the start. A single node also waits until its data can be read.</summary>
     public async Task OnOpenedAsync(Network node, NetworkOptions options, CancellationToken cancellationToken)
     {
-        if (provider.GetService<IHostApplicationLifetime>() is { } lifetime)
+        if (options.DataDirectory is not null && provider.GetService<IHostApplicationLifetime>() is { } lifetime)
             lifetime.ApplicationStarted.Register(() => LogStarted(_logger, networkName, options.DataDirectory, DescribeDashboard(lifetime)));
         if (!options.Policy.IsSoleNode)
             return;
@@ -104,28 +128,22 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
     [LoggerMessage(9301, LogLevel.Debug, "The temporary files of the development node could not be deleted")]
     private static partial void LogCleanupFailed(ILogger logger, Exception error);
 
-    /// <summary>
-    /// Throws on a platform that runs replicas, where one voter is an unsafe default. Tests and cloud workspaces with a project file are
-    /// exempt.
-    /// </summary>
-    private void ThrowIfDeployed()
+    private static bool IsLocal(string peer)
     {
-        var configuration = provider.GetService<IConfiguration>();
-        var variable = Array.Find(PlatformVariables, name => !string.IsNullOrEmpty(configuration?[name]));
-        if (variable is null || IsTest || Directory.EnumerateFiles(_environment.ContentRootPath, "*.*proj").Any())
-            return;
-        throw new MosaikConfigurationException(
-            "Mosaik:Replicas",
-            $"is missing in a deployment ({variable} is set) whose environment is Development. Each replica would have separate data and grant the "
-            + "same locks. Use another environment name, or set Replicas to 1 if only one process runs and its data may be lost");
+        (EndpointAddress? address, IReadOnlyList<DnsEndPoint> hosts) = PeerSetting.ParseDnsHost(peer) is { } name ? (null, [name]) : EndpointAddress.ParseWithHosts(peer);
+        return hosts.Select(static host => host.Host).Concat(address?.EndPoints.Select(static endPoint => $"{endPoint.Address}") ?? [])
+            .All(static host => host is "localhost" or "127.0.0.1");
     }
 
-    private string CreateLocalDirectory(string name)
+    /// <summary>Throws on a platform that runs replicas, where one voter is an unsafe default.</summary>
+    private static void ThrowIfDeployed(StartOrigin origin)
     {
-        var root = Directory.CreateDirectory(Path.Combine(_environment.ContentRootPath, NodeAddressFile.DevelopmentDirectoryName)).FullName;
-        using (var gitIgnore = new FileStream(Path.Combine(root, ".gitignore"), FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite))
-            gitIgnore.Write("*\n"u8);
-        return Path.Combine(root, Uri.EscapeDataString(name));
+        if (origin.Deployment is null)
+            return;
+        throw new MosaikConfigurationException(
+            $"{origin.Section}:Replicas",
+            $"is missing in a deployment ({origin.Deployment}) whose environment is Development. Each replica would have separate data and grant the "
+            + "same locks. Use another environment name, or set Replicas to 1 if only one process runs and its data may be lost");
     }
 
     private string DescribeDashboard(IHostApplicationLifetime lifetime)

@@ -129,10 +129,6 @@ internal static partial class DiscoveryLog
         + "This node retries every minute.", EventName = "NotSearchingNearby")]
     public static partial void MdnsUnavailable(ILogger logger, string problem);
 
-    [LoggerMessage(2902, LogLevel.Warning,
-        "This node has no network key, so anyone on the internet who knows or guesses the network name can join. Give all nodes the same key.")]
-    public static partial void OpenToInternet(ILogger logger);
-
     [LoggerMessage(2050, LogLevel.Warning,
         "This node has a tag that is an empty string, which is treated as a distinct tag. Check for a missing configuration value.")]
     public static partial void EmptyTag(ILogger logger);

@@ -23,8 +23,6 @@ internal sealed class FunctionsContext(ProtocolsSubsystem protocols, ILogger log
 
     public required DatumFormat DefaultFormat { get; init; }
 
-    public required bool RejectsUnsafeTicketValidators { get; init; }
-
     public bool UsesReadYourWrites { get; init; }
 
     public required Meter Meter { get; init; }
@@ -63,12 +61,8 @@ internal sealed class FunctionsContext(ProtocolsSubsystem protocols, ILogger log
         }
     });
 
-    public LinkAuthorizer CreateAuthorizer(string function, IReadOnlyList<Func<PeerInfo, bool>> rules, IReadOnlyList<ITicketValidator> tickets)
-    {
-        if (RejectsUnsafeTicketValidators)
-            tickets.ThrowIfUnsafe();
-        return new LinkAuthorizer(protocols, $"of the function '{function}'", PeerPredicate.All(rules), tickets);
-    }
+    public LinkAuthorizer CreateAuthorizer(string function, IReadOnlyList<Func<PeerInfo, bool>> rules, IReadOnlyList<ITicketValidator> tickets) =>
+        new LinkAuthorizer(protocols, $"of the function '{function}'", PeerPredicate.All(rules), tickets);
 
     /// <summary>Whether the result of the access rules still applies to a peer.</summary>
     public bool IsCurrent(LinkAuthorizer.LinkAuthorization authorization, PeerEntry entry) =>

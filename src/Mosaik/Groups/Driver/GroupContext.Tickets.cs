@@ -21,7 +21,7 @@ internal sealed partial class GroupContext
         try
         {
             var now = TimeProvider.GetUtcNow();
-            if (entry.ValidateTickets(Options.Tickets.LogWarnings(Logger), now, out expiration))
+            if (entry.ValidateTickets(Options.Tickets, now, out expiration))
                 return true;
             var isLocal = entry.Id == LocalId;
             if (Logger.IsEnabled(LogLevel.Information) && LogLimiter.ShouldLog(isLocal ? "own tickets" : "tickets of a peer", out _)

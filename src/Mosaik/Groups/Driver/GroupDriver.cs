@@ -78,7 +78,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _bonds = new BondManager(context, this);
         _calls = new GroupCalls(context, _core);
         var logGauge = log is InMemoryLogStore memoryLog
-            ? new LogGauge(memoryLog, sync is { RetainsFullLog: false }, context.Metrics, context.Logger, context.GroupId)
+            ? new LogGauge(memoryLog, isSizeAccepted: sync is { RetainsFullLog: false } || context.NodeContext.Policy.AllowsLongLogs, context.Metrics, context.Logger, context.GroupId)
             : null;
         _publisher = new StatusPublisher(context, logGauge);
         _eventLog = new RaftEventLog(context);

@@ -3,27 +3,21 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Settings that the .NET host applies to all groups of a node. The default instance leaves all behavior unchanged.</summary>
+/// <summary>Settings that apply to all groups of a node, and that its allowances, its host or a test determine.</summary>
 internal sealed record NodePolicy
 {
     private static readonly TimeSpan ClockPollInterval = TimeSpan.FromMilliseconds(25);
 
     private readonly long _startTimestamp; // the timestamp of ApplicationTime when that property was set
 
-    /// <summary>Whether the node refuses risky configurations that other nodes only warn about. The safe defaults set this property.</summary>
-    public bool IsStrict { get; init; }
-
     /// <summary>The names of the groups and collections that the .NET host registers, or null without a host.</summary>
     public IReadOnlySet<string>? RegisteredNames { get; init; }
 
-    /// <summary>Whether the node's format is JSON only because that is the default of <c>AddMosaikCluster</c>.</summary>
-    public bool IsFormatImplicit { get; init; }
+    /// <summary>Whether a local read may return incomplete data, instead of throwing until its collection has come online for the first time.</summary>
+    public bool AllowsEarlyReads { get; init; }
 
-    /// <summary>Whether a local read throws until its collection has come online for the first time.</summary>
-    public bool RejectsEarlyReads { get; init; }
-
-    /// <summary>Whether each local read of a mutable value returns a separate copy.</summary>
-    public bool CopiesMutableValues { get; init; }
+    /// <summary>Whether the application accepts that the log of a state machine without snapshots grows without bound.</summary>
+    public bool AllowsLongLogs { get; init; }
 
     /// <summary>Whether jobs, function calls and lock holders get read scopes, because the host has enabled read-your-writes.</summary>
     public bool UsesReadYourWrites { get; init; }
@@ -43,7 +37,7 @@ internal sealed record NodePolicy
     /// <summary>Whether a test makes the node activate feature levels only at their first use, as 0.3 does.</summary>
     public bool SkipsBaselineLevels { get; init; }
 
-    /// <summary>Whether the application has promised not to modify the values of local reads, so that even a database shares them.</summary>
+    /// <summary>Whether the application has promised not to modify the values of local reads, so that readers share them instead of getting copies.</summary>
     public bool AllowsSharedValues { get; init; }
 
     /// <summary>Whether this is a single node that no other replica can find.</summary>
@@ -60,11 +54,8 @@ internal sealed record NodePolicy
 
     public TimeSpan? ElapsedApplicationTime => ApplicationTime?.GetElapsedTime(_startTimestamp);
 
-    /// <summary>
-    /// Adjusts the options of each group before the node joins, or throws to refuse the group. The second argument is the state
-    /// machine's sync method, or null for a group without state.
-    /// </summary>
-    public Func<GroupOptions, IStateSync?, GroupOptions>? PrepareGroup { get; init; }
+    /// <summary>Adjusts the options of each group before the node joins, or throws to refuse the group.</summary>
+    public Func<GroupOptions, GroupOptions>? PrepareGroup { get; init; }
 
     /// <summary>Shortens a wait for a wall-clock time if <see cref="ApplicationTime"/> is set, because that clock can jump at any moment.</summary>
     public TimeSpan ClampDelay(TimeSpan delay) =>

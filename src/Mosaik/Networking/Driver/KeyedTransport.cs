@@ -244,7 +244,7 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
     }
 
     [LoggerMessage(1060, LogLevel.Warning,
-        "Rejected {Peer:N} at {Address}, which {Problem}. All nodes of a network need the same key ({Suppressed} "
+        "Rejected {Peer:N} at {Address}, which {Problem}. All nodes of a network need the same key, or RustCompatible if some are Rust nodes ({Suppressed} "
         + "similar messages suppressed)")]
     private static partial void LogRefused(ILogger logger, PeerId peer, TransportAddress address, string problem, int suppressed);
 }

@@ -17,7 +17,7 @@ namespace Mosaik.Protocols.Driver;
 internal sealed class LinkAuthorizer(
     ProtocolsSubsystem subsystem, string protocol, Func<PeerInfo, bool>? rule, IReadOnlyList<ITicketValidator> ticketValidators)
 {
-    private readonly ITicketValidator[] _ticketValidators = [.. ticketValidators.LogWarnings(subsystem.Logger)];
+    private readonly ITicketValidator[] _ticketValidators = [.. ticketValidators.ThrowIfUnsafe()];
 
     /// <summary>
     /// Evaluates a peer's catalog entry. Before rejecting the peer, fetches its current entry, because a new ticket may not have arrived by

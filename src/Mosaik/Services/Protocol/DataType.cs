@@ -72,7 +72,7 @@ internal record DataType(string Name, params string[] Roles)
         OptionCheck.Require(
             PartitionHazard is null || safety != Safety.Available, nameof(options.Safety),
             $"must be Majority or Strict for the {Name.Replace('-', ' ')} \"{name}\", or both sides of a network partition could {PartitionHazard}. "
-            + "Set Mosaik:Replicas (NetworkOptions.Replicas) to the number of voting replicas: usually 3, or 1 for a single process");
+            + "Set Mosaik:Replicas (NetworkOptions.Replicas) to the number of voting replicas: usually 3, or 1 for a single process. Each needs a DataDirectory");
         var groupOptions = (options as GroupOptions ?? new GroupOptions(options)) with
         {
             Safety = safety,

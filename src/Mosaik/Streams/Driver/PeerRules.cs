@@ -28,9 +28,7 @@ internal sealed class PeerRules
         _context = context;
         _streamName = streamName;
         _predicate = predicate;
-        if (context.RejectsUnsafeTicketValidators)
-            tickets.ThrowIfUnsafe();
-        _ticketValidators = [.. tickets.LogWarnings(context.Logger)];
+        _ticketValidators = [.. tickets.ThrowIfUnsafe()];
     }
 
     /// <summary>Whether there are no rules, so that all peers are allowed.</summary>

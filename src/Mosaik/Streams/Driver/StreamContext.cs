@@ -37,9 +37,6 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>Canceled when a stopping node has no more time for closing producers to wait for their receivers.</summary>
     public CancellationToken DrainToken { get; set; }
 
-    /// <summary>Whether an insecurely configured validator of tickets (credentials) causes an exception instead of a warning.</summary>
-    public bool RejectsUnsafeTicketValidators { get; init; }
-
     public SubscriptionLimits Limits { get; } = new(discovery.Driver.Node);
 
     public FramePool Frames { get; } = new();

@@ -61,7 +61,7 @@ internal sealed class Farm(Action<WebApplicationBuilder> add, Action<WebApplicat
             .Select(static s => KeyValuePair.Create("Mosaik:" + s[0], (string?)s[1])));
         builder.Services.AddRouting();
         add(builder);
-        builder.Services.AddMosaik("farm", options => Hosts.FastShutdown(options) with { SocketFactory = _ => socket });
+        builder.Services.AddProtocolNode("farm", options => Hosts.FastShutdown(options) with { SocketFactory = _ => socket });
         var app = _apps[replica] = builder.Build();
         map?.Invoke(app);
         await Task.Factory.StartNew(() => app.StartAsync(), default, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap();

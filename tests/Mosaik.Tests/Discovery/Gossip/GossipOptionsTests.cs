@@ -41,7 +41,7 @@ public sealed class GossipOptionsTests
     {
         var settings = new NetworkOptions { Discovery = new DiscoveryOptions { Gossip = options } };
         var error = await Assert.ThrowsAsync<MosaikConfigurationException>(
-            async () => await Network.StartAsync(GossipWorld.App, settings, TestContext.Current.CancellationToken));
+            async () => await ProtocolNode.StartAsync(GossipWorld.App, settings, TestContext.Current.CancellationToken));
         Assert.Equal($"GossipOptions.{property}", error.Property);
     }
 

@@ -66,7 +66,7 @@ public sealed class GossipQuicTests
             for (var i = 0; i < 3; i++)
             {
                 var n = i;
-                await Network.StartAsync(
+                await ProtocolNode.StartAsync(
                     GossipWorld.App, settings, network => [nodes[n] = new GossipNode(network, new GossipOptions(), settings)], limit.Token);
                 if (i > 0)
                     nodes[i].AddAddresses(nodes[0]);

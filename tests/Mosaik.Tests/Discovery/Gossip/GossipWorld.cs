@@ -61,7 +61,7 @@ internal sealed class GossipWorld : IDisposable
         };
         settings = configure?.Invoke(settings) ?? settings;
         GossipNode? node = null;
-        await Network.StartAsync(App, settings, network => [node = new GossipNode(network, options ?? new(), settings)], default);
+        await ProtocolNode.StartAsync(App, settings, network => [node = new GossipNode(network, options ?? new(), settings)], default);
         _nodes.Add(node!); // composed by the start
         return node!;
     }

@@ -20,7 +20,7 @@ public sealed class FailoverTimeTests
         {
             for (var i = 0; i < count; i++)
             {
-                nodes.Add(await Network.StartAsync("failover", new NetworkOptions
+                nodes.Add(await ProtocolNode.StartAsync("failover", new NetworkOptions
                 {
                     BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)],
                     Peers = [.. nodes.Select(static node => node.Local.Address.ToString())],

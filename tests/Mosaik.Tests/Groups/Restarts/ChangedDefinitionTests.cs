@@ -52,7 +52,6 @@ public sealed class ChangedDefinitionTests : IDisposable
     public void An_allowed_empty_start_keeps_the_earlier_data(string change) => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(1);
-        hosts[0].IsStrict = true;
         await AddAsync((await DeployAsync(hosts, "base"))[0], 10);
         await AssertSuspendedAsync(hosts, await DeployAsync(hosts, change), change == "v2" ? "another Signature" : "with other options");
 
@@ -85,7 +84,6 @@ public sealed class ChangedDefinitionTests : IDisposable
     public void Two_groups_run_side_by_side_in_any_order(string other) => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(1);
-        hosts[0].IsStrict = true;
         await AddAsync((await DeployAsync(hosts, "base"))[0], 10);
 
         // A new group waits only until the process opens the stored one.
@@ -117,7 +115,6 @@ public sealed class ChangedDefinitionTests : IDisposable
     public void A_replica_with_earlier_data_joins_the_group_of_a_quorum_and_is_degraded(string change) => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(4);
-        Array.ForEach(hosts, static host => host.IsStrict = true);
         await AddAsync((await DeployAsync(hosts[..1], "base"))[0], 10);
         await StopAsync(hosts);
 

@@ -184,11 +184,11 @@ public sealed class GroupMigrationTests : IDisposable
     {
         var hosts = await _stored.StartAsync(1);
         await Join(hosts[0], "base", source: null).ExecuteAsync(10, new CallOptions());
-        await RestartAsync(hosts, isStrict: false, replicas: null);
+        await RestartAsync(hosts, replicas: null);
         await Join(hosts[0], "v2 empty", source: null).When.Online();
         for (var restart = 0; restart < 2; restart++)
         {
-            await RestartAsync(hosts, isStrict: false, replicas: null);
+            await RestartAsync(hosts, replicas: null);
             var group = Join(hosts[0], "v2", source: null);
             await AssertUnreadyAsync("has started empty", hosts);
             Assert.Equal(FindingLevel.Degraded, GroupFindings.Diagnose(group.Driver)?.Level);
@@ -284,7 +284,7 @@ public sealed class GroupMigrationTests : IDisposable
             old.Apply(60, default);
             return new Ballast { Megabytes = old.Query(default) };
         }, static options => options with { IsStored = true });
-        await RestartAsync(hosts, isStrict: false);
+        await RestartAsync(hosts);
         foreach (var host in hosts)
             _groups[host] = host.Node.Groups.Join(StoredWorld.Key, new Ballast(), new() { Migration = migration, IsStored = false }); // the fake disk is slow
         await AssertSumAsync(70, hosts);
@@ -297,7 +297,7 @@ public sealed class GroupMigrationTests : IDisposable
     public void An_impossible_declaration_is_rejected(string before, string after, int? replicas, string reason) => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(1);
-        await RestartAsync(hosts, isStrict: false, replicas);
+        await RestartAsync(hosts, replicas);
         Assert.Contains(reason, Assert.Throws<MosaikConfigurationException>(() => Join(hosts[0], after, before)).Message, StringComparison.Ordinal);
         await World.UntilAsync(() => hosts[0].Node.Groups.Drivers.Length == 0, 10, "the source is left");
     });
@@ -359,19 +359,19 @@ public sealed class GroupMigrationTests : IDisposable
         return hosts;
     }
 
-    private async Task RestartAsync(Host[] hosts, bool isStrict, int? replicas = 3)
+    private async Task RestartAsync(Host[] hosts, int? replicas = 3)
     {
         await Task.WhenAll(hosts.Where(static host => host.Running is not null).Select(_stored.StopAsync));
         foreach (var host in hosts)
         {
-            (host.Replicas, host.IsStrict) = (replicas, isStrict);
+            host.Replicas = replicas;
             await _stored.StartAsync(host);
         }
     }
 
     private async Task DeployAsync(Host[] hosts, string definition, string? source = null)
     {
-        await RestartAsync(hosts, Has(definition, "hosted"));
+        await RestartAsync(hosts);
         foreach (var host in hosts)
             _groups[host] = Join(host, definition, source);
     }

@@ -73,7 +73,7 @@ internal sealed class StoredWorld : IDisposable
                 Replicas = host.Replicas,
                 Peers = host.Peers,
                 LoggerFactory = host.Log,
-                Policy = o.Policy with { IsStrict = host.IsStrict, SkipsBaselineLevels = host.SkipsBaselineLevels },
+                Policy = o.Policy with { SkipsBaselineLevels = host.SkipsBaselineLevels },
             });
         await DiscoverAllAsync();
     }
@@ -183,9 +183,6 @@ internal sealed class StoredWorld : IDisposable
 
         /// <inheritdoc cref="NetworkOptions.Peers"/>
         public IReadOnlyList<string> Peers { get; set; } = [];
-
-        /// <summary>Whether the node has the policy of <c>AddMosaikCluster</c>.</summary>
-        public bool IsStrict { get; set; }
 
         /// <summary>Whether the node activates feature levels only at their first use, as 0.3 does.</summary>
         public bool SkipsBaselineLevels { get; set; }

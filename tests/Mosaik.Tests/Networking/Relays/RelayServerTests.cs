@@ -72,7 +72,7 @@ public sealed class RelayServerTests
         new RelayServerOptions { Listen = [at ?? new IPEndPoint(IPAddress.Loopback, 0)], AddressPort = addressPort, AccessToken = token },
         TestContext.Current.CancellationToken);
 
-    private static ValueTask<Network> StartNodeAsync(RelayServer relay, bool relayOnly, string? token = null) => Network.StartAsync(
+    private static ValueTask<Network> StartNodeAsync(RelayServer relay, bool relayOnly, string? token = null) => ProtocolNode.StartAsync(
         "relayed",
         new NetworkOptions
         {

@@ -39,10 +39,10 @@ internal sealed class RelayWorld : IDisposable
 
     /// <summary>Starts an echo node on a new host.</summary>
     public ValueTask<Network> StartServerAsync(RelayMode relays, bool relayOnly = false) =>
-        Network.StartAsync(App, Options(relays, relayOnly), n => [new EchoSubsystem(n)], default);
+        ProtocolNode.StartAsync(App, Options(relays, relayOnly), n => [new EchoSubsystem(n)], default);
 
     public ValueTask<Network> StartAsync(RelayMode relays, bool relayOnly = false) =>
-        Network.StartAsync(App, Options(relays, relayOnly), _ => [], default);
+        ProtocolNode.StartAsync(App, Options(relays, relayOnly), _ => [], default);
 
     /// <summary>No datagram passes between the hosts any more.</summary>
     public void PartitionHosts() => Net.Links.Partition([_hosts[0].Address], [_hosts[1].Address]);

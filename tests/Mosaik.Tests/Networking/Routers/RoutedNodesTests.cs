@@ -166,7 +166,7 @@ public sealed class RoutedNodesTests
             Assert.Equal((0, 0), (world._scheduler.PendingTimers, world.Hosts.OpenSockets)); // nothing has leaked
         }
 
-        public ValueTask<Network> StartAsync(RoutedHosts.Router router, bool guesses = true) => Network.StartAsync(
+        public ValueTask<Network> StartAsync(RoutedHosts.Router router, bool guesses = true) => ProtocolNode.StartAsync(
             "routed",
             new NetworkOptions
             {

@@ -98,7 +98,7 @@ internal sealed class MemberDialer(GroupsContext context, QueueIdentity identity
     {
         try
         {
-            return options.Tickets.Count == 0 || entry.ValidateTickets(options.Tickets.LogWarnings(context.Logger), context.TimeProvider.GetUtcNow(), out _);
+            return options.Tickets.Count == 0 || entry.ValidateTickets(options.Tickets, context.TimeProvider.GetUtcNow(), out _);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
