@@ -70,6 +70,13 @@ groups:
         annotations:
           summary: Slow consumers of {{ $labels.name }} have missed messages.
 
+      - alert: MosaikMessagesGivenUp
+        expr: sum by (network, name, subscription) (increase(mosaik_streams_shared_abandoned[5m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: The shared subscription {{ $labels.subscription }} of {{ $labels.name }} has given up messages. Warning 3400 names the cause.
+
       - alert: MosaikCacheUnconfirmed
         expr: sum by (network, cache) (increase(mosaik_collections_cache_unconfirmed[5m])) > 0
         for: 10m

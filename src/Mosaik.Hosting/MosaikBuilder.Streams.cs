@@ -47,7 +47,8 @@ public sealed partial class MosaikBuilder
     /// <param name="configure">Sets the subscription's name, and optionally its key and the other options.</param>
     /// <typeparam name="T">The message type.</typeparam>
     /// <typeparam name="THandler">
-    /// The handler. It is registered as a singleton, so that it can keep state. If you register it as a scoped service, each message has its own scope.
+    /// The handler. One instance gets all messages, so that it can keep state. If it depends on a scoped service, or you register it as a scoped or
+    /// transient service, each message has its own scope and instance.
     /// </typeparam>
     /// <returns>This builder.</returns>
     /// <exception cref="MosaikConfigurationException">An option is invalid. The message names it.</exception>
@@ -68,11 +69,9 @@ public sealed partial class MosaikBuilder
         services.AddSingleton(identity);
 
         // The container would validate a registered class as a singleton, even if the application later registers it as scoped.
-        services.TryAddSingleton(static provider => ActivatorUtilities.CreateInstance<THandler>(provider));
-        services.AddSingleton<IHostedService>(provider => new StreamHandlerService<T, THandler>(provider, node, options)
-        {
-            IsSingleton = services.Last(static service => !service.IsKeyedService && service.ServiceType == typeof(THandler)).Lifetime == ServiceLifetime.Singleton,
-        });
+        services.TryAddSingleton(StreamHandlerService<T, THandler>.Create);
+        services.AddKeyedScoped(identity, static (provider, _) => StreamHandlerService<T, THandler>.Create(provider));
+        services.AddSingleton<IHostedService>(provider => new StreamHandlerService<T, THandler>(provider, services, identity, options));
         return this;
     }
 }

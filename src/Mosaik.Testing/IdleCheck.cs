@@ -14,12 +14,15 @@ internal static class IdleCheck
     /// <summary>Returns null if the nodes are idle, or else describes an activity.</summary>
     /// <remarks>
     /// Work moves in a circle: a job writes to an outbox, and the outbox feeds a queue. The outboxes are therefore read between two readings
-    /// of the queues, which must show that no job has run in between.
+    /// of the queues, which must show that no job has run in between. The same holds for shared subscriptions.
     /// </remarks>
     public static async Task<string?> FindActivityAsync(List<Network> nodes, CancellationToken cancellationToken)
     {
         if (nodes.Select(static node => node.CheckReadiness()).FirstOrDefault(static readiness => !readiness.IsReady) is { } unready)
             return unready.ToString();
+        var messages = ReadSubscriptions(nodes);
+        if (messages.Activity is not null)
+            return messages.Activity;
         try
         {
             var before = await ReadQueuesAsync().ConfigureAwait(false);
@@ -28,6 +31,7 @@ internal static class IdleCheck
             var results = await Task.WhenAll(nodes.Select(node => CheckDataAsync(node, cancellationToken))).ConfigureAwait(false);
             var after = await ReadQueuesAsync().ConfigureAwait(false);
             return results.OfType<string>().FirstOrDefault() ?? (before.SequenceEqual(after) ? null : "New jobs keep arriving.")
+                ?? (messages == ReadSubscriptions(nodes) ? null : "New messages keep arriving in a shared subscription.")
                 ?? await MoveLeadershipAsync(nodes, cancellationToken).ConfigureAwait(false);
         }
         catch (MosaikException error) when (error.IsTransient)
@@ -37,6 +41,17 @@ internal static class IdleCheck
 
         Task<(string? Activity, long Attempts)[]> ReadQueuesAsync() =>
             Task.WhenAll(nodes.SelectMany(static node => node.Jobs.OpenQueues).Select(queue => ReadQueueAsync(queue, cancellationToken)));
+    }
+
+    private static (string? Activity, long AcceptedCount) ReadSubscriptions(List<Network> nodes)
+    {
+        var members = nodes.SelectMany(static node => node.Streams.GetMembers()).ToList();
+        var subscriptions = nodes.SelectMany(static node => node.Streams.GetSharedSubscriptions()).ToList();
+
+        // Messages for which no replica has a member wait for a service that the test has stopped.
+        var busy = subscriptions.Find(state => state.UnfinishedCount > 0 && members.Exists(member => member.Name == state.Name))?.Name
+            ?? members.Find(static member => !member.IsIdle)?.Name;
+        return (busy is null ? null : $"The shared subscription '{busy}' has unfinished messages.", subscriptions.Sum(static state => state.AcceptedCount));
     }
 
     private static async Task<(string? Activity, long Attempts)> ReadQueueAsync(JobDriver queue, CancellationToken cancellationToken)

@@ -50,7 +50,8 @@ public sealed class TestCluster : ITestCluster
     /// </summary>
     /// <remarks>
     /// The function of each transaction and of each map update runs at least twice, and only its last run is committed. Each job is delivered
-    /// again after its first success, possibly to another replica, and the first <c>CompleteAsync</c> of a job returns false.
+    /// again after its first success, possibly to another replica, and the first <c>CompleteAsync</c> of a job returns false. A member of a
+    /// shared subscription runs its handler again after each success.
     /// </remarks>
     public bool RepeatsWork { get; init; }
 
@@ -68,8 +69,8 @@ public sealed class TestCluster : ITestCluster
     public void AddReplica(IServiceCollection services) => services.AddSingleton<ITestCluster>(this);
 
     /// <summary>
-    /// Waits until all running replicas are ready and current, their outboxes are empty, and no job is running or due. The first replica then
-    /// leads the tables and collections, so that the other replicas lag behind it.
+    /// Waits until all running replicas are ready and current, their outboxes are empty, no job is running or due, and the members of shared
+    /// subscriptions have finished their messages. The first replica then leads the tables and collections, so that the other replicas lag behind it.
     /// </summary>
     /// <remarks>The call does not wait for delayed jobs and retries that are not due, dead letters, or paused consumer groups.</remarks>
     /// <param name="timeout">The longest wait, in real time. Null means one minute.</param>
@@ -112,7 +113,7 @@ public sealed class TestCluster : ITestCluster
             MemoryQuota = options.MemoryQuota,
             DiskQuota = options.DiskQuota,
             Groups = options.Groups,
-            Streams = options.Streams,
+            Streams = options.Streams with { RepeatsHandlers = RepeatsWork },
             Discovery = options.Discovery with { BootstrapPeers = [], GracefulDepartureWindow = _lag * (_replicas - 1) },
             PortMapping = false,
             OnlineTimeout = TimeSpan.Zero,

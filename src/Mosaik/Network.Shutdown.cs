@@ -1,6 +1,7 @@
 using Mosaik.Discovery.Driver;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
+using Mosaik.Streams;
 using Mosaik.Waiting;
 
 namespace Mosaik;
@@ -18,13 +19,20 @@ public sealed partial class Network
     // The part of a host's time that is reserved for leaving after a final snapshot. It is the second half of the default ShutdownTimeout.
     private static readonly TimeSpan TimeAfterFinalSnapshots = TimeSpan.FromSeconds(2.5);
 
-    private (TimeSpan Deadline, bool MayBorrow)? _hostTimeout;
+    // How long the members may take to leave after the host's time for its streams has ended.
+    private static readonly TimeSpan LateLeavingTime = TimeSpan.FromSeconds(0.5);
 
-    /// <summary>Limits final snapshots to the time that a host has left. With <paramref name="mayBorrow"/>, they may use all of it.</summary>
+    private (TimeSpan Deadline, bool MayBorrow)? _hostTimeout;
+    private (TimeSpan Deadline, bool MayBorrow)? _hostTimeoutOfStreams; // on the clock of Local
+
+    /// <summary>Limits streams and final snapshots to the time that a host has left. With <paramref name="mayBorrow"/>, they may use all of it.</summary>
     internal void SetHostTimeout(TimeSpan timeLeft, bool mayBorrow)
     {
         lock (_lock)
+        {
             _hostTimeout ??= _groups is { } groups ? (groups.Context.Now + timeLeft, mayBorrow) : null;
+            _hostTimeoutOfStreams ??= (Local.Now + timeLeft, mayBorrow);
+        }
     }
 
     /// <summary>Hands over the votes, and stays for up to <see cref="NetworkOptions.QuorumHoldTime"/> while a quorum needs them.</summary>
@@ -74,8 +82,8 @@ public sealed partial class Network
     private async Task StopAsync(bool isGraceful, Exception? cause)
     {
         // Like calls, the running handlers of shared subscriptions may need every other subsystem, and may call this node's functions.
-        if (isGraceful && _streams is { } sharing && sharing.GetMembers().Length > 0)
-            await WaitOrAbandonAsync(RunStep("shared subscriptions", sharing.StopMembersAsync), _abort.Token).ConfigureAwait(false);
+        if (isGraceful && _streams is { } sharing && sharing.HasSharing)
+            await StopSharingAsync(sharing).ConfigureAwait(false);
 
         // Running calls may need every other subsystem, so they finish first, within the DrainTimeout of their handlers.
         if (isGraceful && _functions?.Subsystem.Server is { } functions && functions.BeginLeaving())
@@ -84,6 +92,14 @@ public sealed partial class Network
         // The hold precedes the timed phases, because the node must still accept the connections of a returning voter.
         if (isGraceful && _options.QuorumHoldTime is not null)
             await HoldQuorumAsync(TimeSpan.Zero).ConfigureAwait(false);
+
+        // Without a host, slow consumers get only a part of ShutdownTimeout.
+        if (isGraceful && _streams is { } producers && _hostTimeoutOfStreams is (var hostDeadline, MayBorrow: true) && Local.Now < hostDeadline)
+        {
+            using var deadline = new Deadline(_options.TimeProvider, hostDeadline - Local.Now, "Draining", cancellationToken: _abort.Token);
+            var closing = RunStep("streams", () => new(producers.CloseProducersAsync(static producer => !producer.IsBroadcast)));
+            await WaitOrAbandonAsync(closing, deadline.Token).ConfigureAwait(false);
+        }
 
         var startedAt = _options.TimeProvider.GetTimestamp();
         var (borrowableTime, borrowedTime) = (SetFinalSnapshotDeadline(), TimeSpan.Zero);
@@ -152,6 +168,17 @@ public sealed partial class Network
             Local.Terminate(cause);
             return default;
         }
+    }
+
+    /// <summary>Finishes the messages of shared subscriptions, within the host's time or a configured <see cref="NetworkOptions.ShutdownTimeout"/>.</summary>
+    private async Task StopSharingAsync(NetworkStreams streams)
+    {
+        var hostTime = _hostTimeoutOfStreams is var (hostDeadline, _) ? TimeMath.Max(hostDeadline - Local.Now, TimeSpan.Zero) : default(TimeSpan?);
+        var timeout = hostTime ?? (_options.ShutdownTimeout == new NetworkOptions().ShutdownTimeout ? TimeSpan.MaxValue : _options.ShutdownTimeout);
+        using var finishing = new Deadline(_options.TimeProvider, timeout, "Draining", cancellationToken: _abort.Token);
+        using var leaving = new Deadline(_options.TimeProvider, hostTime + LateLeavingTime ?? TimeSpan.MaxValue, "Leaving", cancellationToken: _abort.Token);
+        var token = finishing.Token;
+        await WaitOrAbandonAsync(RunStep("shared subscriptions", () => streams.StopMembersAsync(token)), leaving.Token).ConfigureAwait(false);
     }
 
     /// <summary>Returns by how much the final snapshots may extend <see cref="NetworkOptions.ShutdownTimeout"/>.</summary>

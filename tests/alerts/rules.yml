@@ -107,6 +107,16 @@ tests:
       - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="MosaikMessagesDropped"}', value: 1 }] }
       - { expr: *firing, eval_time: 20m, exp_samples: [] }
 
+  - name: One message that a shared subscription gives up alerts, and a restart does not
+    interval: 1m
+    input_series:
+      - series: mosaik_streams_shared_abandoned{network="n", subscription="alerts"}
+        values: 5 5 0 0 1+0x20
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m, exp_samples: [] }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="MosaikMessagesGivenUp"}', value: 1 }] }
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+
   - name: Failed calls alert, and typed errors do not
     interval: 1m
     input_series:

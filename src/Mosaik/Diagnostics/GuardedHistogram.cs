@@ -18,6 +18,8 @@ internal readonly struct GuardedHistogram(Histogram<double> histogram)
         HistogramBucketBoundaries = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10],
     };
 
+    public bool Enabled => histogram.Enabled;
+
     public static implicit operator GuardedHistogram(Histogram<double> histogram) => new(histogram);
 
     /// <summary>Records a value. If a listener throws, later listeners miss the measurement.</summary>

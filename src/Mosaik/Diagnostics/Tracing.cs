@@ -7,7 +7,7 @@ namespace Mosaik.Diagnostics;
 /// from listeners are ignored, and the affected span is dropped.
 /// </summary>
 /// <remarks>
-/// Stream messages and Raft messages carry no trace context. Group members exchange the trace context of commands in separate messages.
+/// Stream messages and Raft messages carry no trace context. Groups and shared subscriptions send it in separate messages.
 /// </remarks>
 internal static class Tracing
 {
@@ -29,6 +29,15 @@ internal static class Tracing
         {
             return null; // a listener's exception must not reach the node
         }
+    }
+
+    /// <summary>Makes a span the current one until the result is disposed. A null span changes nothing.</summary>
+    public static CurrentSpanScope MakeCurrent(Activity? span)
+    {
+        var scope = CurrentSpanScope.Capture();
+        if (span is not null)
+            Activity.Current = span;
+        return scope;
     }
 
     /// <summary>Records a completed span with the given times. Without a parent, the span starts a new trace.</summary>
@@ -100,7 +109,7 @@ internal static class Tracing
     /// Restores the caller's current span on disposal. That span may already be stopped, for example in a background loop that was started
     /// by a web request. <see cref="Activity.Current"/> rejects stopped spans, so the whole execution context is restored instead.
     /// </summary>
-    private readonly ref struct CurrentSpanScope(ExecutionContext? context, Activity? span)
+    internal readonly ref struct CurrentSpanScope(ExecutionContext? context, Activity? span)
     {
         public static CurrentSpanScope Capture() => new(ExecutionContext.Capture(), Activity.Current);
 

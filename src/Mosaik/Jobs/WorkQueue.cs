@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Codecs.Protocol;
+using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Driver.Clients;
@@ -197,7 +198,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         var trace = span is { IdFormat: ActivityIdFormat.W3C } ? span : null;
         var type = options?.Type ?? JobOptions.ValidateText(JobTypeNames<T>.GetName(value?.GetType() ?? typeof(T)), nameof(JobOptions.Type));
         var payload = EncodePayload(value);
-        var baggage = trace is null ? null : JobBaggage.CreateHeader(trace);
+        var baggage = trace is null ? null : TraceBaggage.CreateHeader(trace);
         var body = JobBody.Encode(payload, options?.Id, options?.Key, trace?.Id, baggage, options?.Headers);
         var delayMs = (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0);
         _instance?.Driver.UseType(type);

@@ -1,6 +1,7 @@
 using Mosaik.Diagnostics;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Streams.Driver;
 using Mosaik.Streams.Driver.Sharing;
 using Mosaik.Streams.Protocol.Sharing;
 
@@ -42,8 +43,11 @@ public sealed partial class NetworkStreams
                     + $"{stream.Describe()}. Raise Concurrency instead, or wait until that member has stopped.");
             }
 
-            var member = new MemberDriver<T>(_context, stream, options, handler, AddConsumer, RemoveMember);
+            ConsumerDriver<T>? consumer = null;
+            var member = new MemberDriver<T>(_context, stream, options, handler, consumerOptions => consumer = AddConsumer(consumerOptions), RemoveMember);
             _members.Add(member);
+            if (consumer is { Rules.IsEmpty: true })
+                _context.Subscriptions.Add(member, consumer.StreamId);
             return member.StartAsync(cancellationToken);
         }
     }
@@ -83,9 +87,6 @@ public sealed partial class NetworkStreams
             return [.. _producers.Values.SelectMany(static producer => producer.SharedSubscriptions).OrderBy(static subscription => subscription.Stream)];
     }
 
-    /// <summary>Lets all members finish their running handlers and return their other messages, before the node closes its links.</summary>
-    internal async ValueTask StopMembersAsync() => await Task.WhenAll(GetMembers().Select(static member => member.LeaveAsync())).ConfigureAwait(false);
-
     private IEnumerable<Finding> DiagnoseSharing() => GetSharedSubscriptions().SelectMany(SharingHealth.Diagnose).Concat(
         from member in GetMembers()
         from refusal in member.RefusingProducers.Take(1)
@@ -93,6 +94,7 @@ public sealed partial class NetworkStreams
 
     private void RemoveMember(IMemberDriver member)
     {
+        _context.Subscriptions.Remove(member);
         lock (_lock)
             _members.Remove(member);
     }

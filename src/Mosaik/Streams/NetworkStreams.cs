@@ -26,7 +26,7 @@ public sealed partial class NetworkStreams
     private readonly StreamContext _context;
     private readonly Dictionary<StreamId, ProducerDriver> _producers = [];
     private readonly List<IConsumerWorker> _consumers = [];
-    private readonly List<Task> _closeTasks = [];
+    private readonly List<(ProducerDriver Driver, Task Closed)> _closing = [];
 
     internal NetworkStreams(StreamContext context) => _context = context;
 
@@ -337,7 +337,7 @@ public sealed partial class NetworkStreams
             _context.IsStopping = true;
             foreach (var driver in _producers.Values.ToArray())
                 RemoveAndCloseProducer(driver);
-            closing = [.. _closeTasks];
+            closing = [.. _closing.Select(static item => item.Closed)];
             consumers = [.. _consumers];
         }
 
@@ -394,8 +394,8 @@ public sealed partial class NetworkStreams
     private void BeginClosing(ProducerDriver driver)
     {
         driver.MarkClosed();
-        _closeTasks.RemoveAll(static task => task.IsCompletedSuccessfully);
-        _closeTasks.Add(_context.Scheduler.Start(() => driver.CloseAsync(() => StopAdvertising(driver))));
+        _closing.RemoveAll(static item => item.Closed.IsCompletedSuccessfully);
+        _closing.Add((driver, _context.Scheduler.Start(() => driver.CloseAsync(() => StopAdvertising(driver)))));
     }
 
     /// <summary>Removes a driver from the table and starts draining it, unless it was already removed. The caller must hold the lock.</summary>

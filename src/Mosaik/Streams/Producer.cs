@@ -95,9 +95,10 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
     /// <summary>
     /// Waits until the node of every currently subscribed consumer has acknowledged all messages queued before this
     /// call. It does not wait for later messages, or for consumers that disconnect. It also waits until each shared subscription
-    /// has finished or given up those messages.
+    /// has finished those messages.
     /// </summary>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <exception cref="MessagesLostException">A shared subscription has given up a message during this flush, or one that no flush has reported yet.</exception>
     public ValueTask FlushAsync(CancellationToken cancellationToken = default) => _driver.FlushAsync(cancellationToken);
 
     /// <summary>Opens another handle to the same stream.</summary>
@@ -153,6 +154,7 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
         Exception? error = null;
         try
         {
+            using var scope = Tracing.MakeCurrent(span); // members continue this span
             var result = _driver.TrySend(datum, _handle);
             span?.SetTag("mosaik.result", result.ToString());
             return result;
@@ -175,6 +177,7 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
         ValueTask sendTask;
         try
         {
+            using var scope = Tracing.MakeCurrent(span); // members continue this span
             sendTask = QueueAsync(datum, recipients, cancellationToken);
         }
         catch (Exception error)

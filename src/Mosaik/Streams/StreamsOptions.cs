@@ -53,6 +53,9 @@ public sealed record StreamsOptions
     /// <summary>Whether the node's consumers belong to an operator's tool, so that the status does not report the node's loss.</summary>
     internal bool IsTool { get; init; }
 
+    /// <summary>Whether a test runs the handlers of shared subscriptions twice for each message, as a member's crash does.</summary>
+    internal bool RepeatsHandlers { get; init; }
+
     /// <summary>
     /// Validates the options. Throws a <see cref="MosaikConfigurationException"/> that names the option if a value is
     /// invalid.

@@ -38,7 +38,7 @@ public sealed class SharingStatusTests : IDisposable
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void A_subscription_without_members_degrades_the_status_once_it_loses_messages(bool hasDashboard) => _shop.World.Run(async () =>
+    public void A_subscription_without_members_degrades_the_status_after_five_minutes(bool hasDashboard) => _shop.World.Run(async () =>
     {
         var producer = await ProduceAsync("gateway");
         if (hasDashboard)
@@ -48,9 +48,13 @@ public sealed class SharingStatusTests : IDisposable
         for (var i = 0; i < 10; i++)
             await producer.WriteAsync(i);
         await member.DisposeAsync();
+        var flush = producer.FlushAsync().AsTask();
 
         Assert.Equal(["subscription-without-members"], await ReadCodesAsync(15));
-        Assert.Equal(hasDashboard, _shop.Overview.Health.Problems.Count > 0);
+        Assert.Empty(_shop.Overview.Health.Problems);
+        await _shop.DelayAsync(400);
+        Assert.Contains(hasDashboard ? "0 messages wait" : "0 were given up", Assert.Single(_shop.Overview.Health.Problems).Cause, StringComparison.Ordinal);
+        Assert.Equal(hasDashboard, flush.Exception?.InnerException is MessagesLostException);
         await JoinAsync("successor", static _ => Task.CompletedTask, Alerts);
         Assert.Empty(await ReadCodesAsync(70));
     });

@@ -159,6 +159,7 @@ internal sealed partial class DiscoveryDriver
         ReportPublishedEntry(contentChanged, now); // notifies the core, and warns if the entry is too large for gossip
 
         // Opening a consumer must not reset the backoff of the subscriptions that producers have refused.
-        static PeerEntry WithoutConsumers(SignedPeerEntry signed) => signed.Entry.RemoveTicketsOf(DateTimeOffset.UnixEpoch, Descriptions.ConsumersClass);
+        static PeerEntry WithoutConsumers(SignedPeerEntry signed) => signed.Entry
+            .RemoveTicketsOf(DateTimeOffset.UnixEpoch, Descriptions.ConsumersClass).RemoveTicketsOf(DateTimeOffset.UnixEpoch, Descriptions.SubscriptionsClass);
     }
 }

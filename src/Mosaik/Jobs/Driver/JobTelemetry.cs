@@ -53,10 +53,10 @@ internal sealed class JobTelemetry(GroupsContext context, string queue)
         var body = new JobBody(attempt.Job.Body);
         var header = JobBody.ToStringOrNull(body.TraceState); // holds both the trace state and the baggage
         var traceParent = JobBody.ToStringOrNull(body.TraceParent);
-        var hasParent = ActivityContext.TryParse(traceParent, JobBaggage.GetTraceState(header), isRemote: true, out var parent);
+        var hasParent = ActivityContext.TryParse(traceParent, TraceBaggage.GetTraceState(header), isRemote: true, out var parent);
         tags.Add("messaging.message.id", attempt.Job.Number.ToString(CultureInfo.InvariantCulture));
         var span = Tracing.StartSpan($"process {queue}", ActivityKind.Consumer, hasParent ? parent : default, tags, hasParent ? [new(parent)] : null);
-        JobBaggage.Restore(header, span);
+        TraceBaggage.Restore(header, span);
         return Activity.Current = span;
     }
 

@@ -21,6 +21,8 @@ internal sealed partial class ProducerDriver<T>
     /// <summary>Completes when a subscription may be answered. Its backlog must be registered, because the first answer can start the writes.</summary>
     internal ValueTask WaitForOtherConsumersAsync(PeerId consumer)
     {
+        if (!_hasHadArrival)
+            ExpectSubscriptions();
         if (_participants is not { } participants)
         {
             _context.Consumers.OnLateArrival(StreamId, consumer);
@@ -67,6 +69,7 @@ internal sealed partial class ProducerDriver<T>
         // A node that only accepts connections may never get a catalog.
         if (_context.Now < deadline && (InitialSync.IsSeekingPeers ? participants.IsExpectingPeers : participants.GetExpectedPeers().Count > 0))
             return StreamParticipants.PollInterval;
+        ExpectSubscriptions(); // the catalog may have grown during the wait
         ReleaseSubscriptions();
         return null;
     }

@@ -15,6 +15,7 @@ internal sealed partial class ProducerDriver<T>
         {
             if (_logLimiter.ShouldLog(nameof(StreamsLog.KeyTypeRefused), out _))
                 StreamsLog.KeyTypeRefused(_context.Logger, Name, link.RemoteId, request.Name, KeyLayouts.Describe(theirs), KeyLayouts.Describe(ours));
+            StopExpecting(request.Name);
             return RefuseAsync(link, KeyLayouts.Conflict);
         }
 

@@ -246,7 +246,13 @@ internal sealed partial class ProducerDriver<T>
 
     private SharedFrame? EncodeIfSubscribed(T message) => HasRecipients ? Encode(message) : null;
 
-    private SharedFrame Encode(T message) => _context.Frames.Encode(message, _codec, _maxMessageBytes);
+    private SharedFrame Encode(T message)
+    {
+        var frame = _context.Frames.Encode(message, _codec, _maxMessageBytes);
+        if ((_shared.Length > 0 || !_isOnline) && Tracing.IsEnabled) // a waiting write may go to the first member
+            frame.Trace = StreamTrace.EncodeCurrentSpan();
+        return frame;
+    }
 
     private async ValueTask WaitInQueueAsync(PendingSend<T> pending, CancellationToken cancellationToken)
     {

@@ -1,5 +1,5 @@
 using System.Buffers;
-using Microsoft.Extensions.Logging;
+using System.Collections.Concurrent;
 using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -24,6 +24,7 @@ internal sealed partial class ProducerDriver<T>
     private static readonly TimeSpan MemberCheckInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly Dictionary<SharedMember, OutgoingMember<T>> _memberLinks = [];
+    private readonly ConcurrentQueue<SharedSubscription> _forgotten = []; // until the loop wakes
     private SharedSubscription[] _shared = []; // replaced under the lock, and also read without it
     private Signal? _sharingSignal;
     private Task? _sharingLoop;
@@ -70,6 +71,7 @@ internal sealed partial class ProducerDriver<T>
             _authorizationGate?.Leave(link.RemoteId);
         }
 
+        StopExpecting(request.Name);
         await RefuseAsync(link, refusal.GetValueOrDefault()).ConfigureAwait(false);
     }
 
@@ -126,22 +128,26 @@ internal sealed partial class ProducerDriver<T>
             refusal = _isClosed ? CloseCode.StreamNotFound : isFull ? CloseCode.NoCapacity : null;
             if (refusal is not null)
                 return null;
-            if (subscription is null)
-            {
-                var stallTimeout = _options.StallTimeout == Timeout.InfiniteTimeSpan ? (TimeSpan?)null : _options.StallTimeout;
-                var limits = new SharingLimits(_options.BufferSize, _options.MaxBufferedBytes, _options.Lagging == LagPolicy.Skip, stallTimeout);
-                _shared = [.. _shared, subscription = new SharedSubscription(new SharingCore(rule, limits), _context, Labels)];
-            }
-
+            subscription ??= AddSubscription(rule);
             _memberLinks.Add(member.Member, member);
             subscription.Core.Add(member.Member);
             if (_lastRefusal?.Consumer == member.Member.Id)
                 _lastRefusal = null;
-            _sharingSignal ??= new Signal(_context.Scheduler, _context.TimeProvider);
-            _sharingLoop ??= _context.Scheduler.Start(() => RunSharingLoopAsync(_sharingSignal));
-            _sharingSignal.Set();
+            _sharingSignal?.Set();
             return subscription;
         }
+    }
+
+    /// <summary>The caller must hold the lock.</summary>
+    private SharedSubscription AddSubscription(SharingRule rule)
+    {
+        var stallTimeout = _options.StallTimeout == Timeout.InfiniteTimeSpan ? (TimeSpan?)null : _options.StallTimeout;
+        var limits = new SharingLimits(_options.BufferSize, _options.MaxBufferedBytes, _options.Lagging == LagPolicy.Skip, stallTimeout);
+        var subscription = new SharedSubscription(new SharingCore(rule, limits), _context, Labels);
+        _shared = [.. _shared, subscription];
+        _sharingSignal ??= new Signal(_context.Scheduler, _context.TimeProvider);
+        _sharingLoop ??= _context.Scheduler.Start(() => RunSharingLoopAsync(_sharingSignal));
+        return subscription;
     }
 
     /// <summary>Passes a message to each shared subscription that selects it, and returns whether one does. The caller must hold the lock.</summary>
@@ -197,33 +203,36 @@ internal sealed partial class ProducerDriver<T>
     private void ApplySharingEffects()
     {
         foreach (var subscription in _shared)
-        {
-            var effects = subscription.Core.Effects;
-            (OutgoingMember<T>? Link, CloseCode Code)[] closed = [];
-            (SharedFrame Frame, AbandonCause Cause)[] abandoned = [];
-            long redeliveredCount;
-            lock (_lock)
-            {
-                WakeMembers(subscription.Core);
-                if (effects.Closed.Count + effects.Abandoned.Count > 0)
-                {
-                    (closed, abandoned) = ([.. effects.Closed.Select(item => (_memberLinks.GetValueOrDefault(item.Member), item.Code))], [.. effects.Abandoned]);
-                    effects.Closed.Clear();
-                    effects.Abandoned.Clear();
-                }
+            ApplySharingEffects(subscription);
+    }
 
-                redeliveredCount = subscription.TakeRedeliveredCount();
-                if (abandoned.Length == 0)
-                    subscription.CompleteFlushes();
+    private void ApplySharingEffects(SharedSubscription subscription)
+    {
+        var effects = subscription.Core.Effects;
+        (OutgoingMember<T>? Link, CloseCode Code)[] closed = [];
+        (SharedFrame Frame, AbandonCause Cause)[] abandoned = [];
+        long redeliveredCount;
+        lock (_lock)
+        {
+            WakeMembers(subscription.Core);
+            if (effects.Closed.Count + effects.Abandoned.Count > 0)
+            {
+                (closed, abandoned) = ([.. effects.Closed.Select(item => (_memberLinks.GetValueOrDefault(item.Member), item.Code))], [.. effects.Abandoned]);
+                effects.Closed.Clear();
+                effects.Abandoned.Clear();
             }
 
-            if (redeliveredCount > 0)
-                subscription.Counters.Redelivered.Add(redeliveredCount, subscription.Labels);
-            foreach (var (link, code) in closed)
-                link?.Close(code);
-            if (abandoned.Length > 0)
-                ReportAbandoned(subscription, abandoned);
+            redeliveredCount = subscription.TakeRedeliveredCount();
+            if (abandoned.Length == 0)
+                subscription.CompleteFlushes();
         }
+
+        if (redeliveredCount > 0)
+            subscription.Counters.Redelivered.Add(redeliveredCount, subscription.Labels);
+        foreach (var (link, code) in closed)
+            link?.Close(code);
+        if (abandoned.Length > 0)
+            ReportAbandoned(subscription, abandoned);
     }
 
     private void ReportAbandoned(SharedSubscription subscription, (SharedFrame Frame, AbandonCause Cause)[] abandoned)
@@ -285,7 +294,7 @@ internal sealed partial class ProducerDriver<T>
             TimeSpan? wakeAt;
             foreach (var subscription in _shared)
             {
-                LogAbandoned(subscription, isLastChance: subscription.Core.ExpiresAt <= _context.Now);
+                LogAbandoned(subscription, isLastChance: false);
                 if (((SharingRule<T>)subscription.Core.Rule).KeyError is { } error && !subscription.HasLoggedKeyError)
                 {
                     subscription.HasLoggedKeyError = true;
@@ -315,7 +324,20 @@ internal sealed partial class ProducerDriver<T>
             if (blocker is not null && _logLimiter.ShouldLog("member throttles", out _))
                 SharingLog.Throttled(_context.Logger, Name, blocker, FanOutCore.ThrottlingReportDelay.TotalSeconds);
             OnSharingChanged();
+            ReportForgotten();
+            RecordGauges();
             await signal.WaitAsync(_context.GetTimeUntil(wakeAt)).ConfigureAwait(false);
+        }
+    }
+
+    private void RecordGauges()
+    {
+        foreach (var subscription in _shared)
+        {
+            (long, long, long) values;
+            lock (_lock)
+                values = subscription.Measure(_context.Now);
+            subscription.Record(values);
         }
     }
 
@@ -325,6 +347,8 @@ internal sealed partial class ProducerDriver<T>
         string? blocker = null;
         foreach (var subscription in _shared)
         {
+            (subscription.Core.IsAwaited, subscription.Core.HasOtherReceivers) = (subscription.IsAwaited, ConsumerCount > subscription.Core.Members.Count);
+
             // A subscription without messages needs no probes. A closing producer accepts no new member, so it need not wait for one.
             if (subscription.Core.Count > 0)
                 subscription.Core.Check(now, _isOnline, member => _memberLinks[member].CheckPeer());
@@ -336,66 +360,23 @@ internal sealed partial class ProducerDriver<T>
         return blocker;
     }
 
+    /// <summary>Removes a subscription. The caller must hold the lock, and the loop later reports the subscription's last losses.</summary>
     private void Forget(SharedSubscription subscription)
     {
         _shared = [.. _shared.Where(other => other != subscription)];
-        SharingLog.SubscriptionForgotten(_context.Logger, Name, subscription.Core.Name);
+        _unflushedLoss ??= subscription.FindLoss(Name, subscription.FlushedLossCount);
+        subscription.IsForgotten = true;
+        _forgotten.Enqueue(subscription);
     }
 
-    /// <summary>Returns a wait for each shared subscription that has unfinished messages. The caller must hold the lock.</summary>
-    private List<(string Name, Completion Finished)> BeginSharedFlush() =>
-        [.. _shared.Where(static s => s.Core.Count > 0).Select(static s => (s.Core.Name, s.Flushes.GetOrAddWaiter(s.Core.AcceptedCount)))];
-
-    private async ValueTask FlushSharedAsync(List<(string Name, Completion Finished)> waits, CancellationToken cancellationToken)
+    private void ReportForgotten()
     {
-        foreach (var (name, finished) in waits)
+        while (_forgotten.TryDequeue(out var subscription))
         {
-            var reason = $"The shared subscription {name} has not finished all messages of stream {Name}.";
-            using var watch = _waits.Watch(() => _waits.Report(LogLevel.Warning, () => reason));
-            try
-            {
-                await finished.WaitAsync(cancellationToken).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException)
-            {
-                throw WaitReasons.CreateCanceled(reason, cancellationToken);
-            }
-        }
-    }
-
-    /// <summary>Waits up to the drain timeout until the messages are finished, gives up the others, and closes the members' links.</summary>
-    private async Task DrainSharedAsync()
-    {
-        List<(string Name, Completion Finished)> waits;
-        lock (_lock)
-            waits = BeginSharedFlush();
-        using (var deadline = new Deadline(_context.TimeProvider, DrainTimeout, "Draining"))
-        {
-            try
-            {
-                foreach (var (_, finished) in waits)
-                    await finished.WaitAsync(deadline.Token).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException)
-            {
-                // The drain timed out. The remaining messages are reported below.
-            }
-        }
-
-        OutgoingMember<T>[] links;
-        lock (_lock)
-        {
-            _isSharingClosed = true;
-            links = [.. _memberLinks.Values];
-            Array.ForEach(_shared, static subscription => subscription.Core.Close());
-        }
-
-        ApplySharingEffects();
-        _sharingSignal?.Set();
-        await (_sharingLoop ?? Task.CompletedTask).ConfigureAwait(false);
-        foreach (var link in links)
-            await link.WhenClosedAsync().ConfigureAwait(false);
-        foreach (var subscription in _shared)
+            ApplySharingEffects(subscription);
             LogAbandoned(subscription, isLastChance: true);
+            subscription.Record(default);
+            SharingLog.SubscriptionForgotten(_context.Logger, Name, subscription.Core.Name);
+        }
     }
 }

@@ -40,6 +40,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private readonly ConditionSource _onlineSource; // wakes the callers that wait for the producer to go online or offline
     private readonly FanOutCore _core;
     private readonly CriteriaTable<T> _filters = new(); // the consumers' message filters, which the public API calls criteria
+    private readonly PeerRules _rules;
     private readonly ConsumerGate? _authorizationGate; // rechecks each consumer from TryEnter until Leave; null if all are allowed
     private readonly LogLimiter _logLimiter;
     private readonly LinkedList<PendingSend<T>> _sendQueue = [];
@@ -79,8 +80,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         _participants = CreateParticipants();
         _consumersArrived = new Completion(context.Scheduler);
         Channels.Observe(_onlineCounter, OnChannelsChanged);
-        var rules = new PeerRules(context, Name, options.AcceptIf, options.Tickets);
-        _authorizationGate = rules.IsEmpty ? null : new ConsumerGate(context, rules, Revoke);
+        _rules = new PeerRules(context, Name, options.AcceptIf, options.Tickets);
+        _authorizationGate = _rules.IsEmpty ? null : new ConsumerGate(context, _rules, Revoke);
         context.Metrics.InitializeProducerSeries(streamId, Labels); // after everything that can throw
         _backgroundLoop = context.Scheduler.Start(RunBackgroundLoopAsync);
     }
@@ -106,6 +107,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             }
         }
     }
+
+    public override bool IsBroadcast => _options.Framing is not null;
 
     public ChannelSet Channels { get; }
 
@@ -174,9 +177,6 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <summary>Checks again whether the current consumers are authorized.</summary>
     public void Reevaluate() => _authorizationGate?.ReevaluateAll();
 
-    /// <summary>How long a closing stream waits for consumers to receive its accepted messages.</summary>
-    public TimeSpan DrainTimeout => _options.DrainTimeout ?? _context.Options.DrainTimeout;
-
     /// <summary>Whether messages in the send queue were discarded when the stream or a handle was closed.</summary>
     public bool HasDiscardedMessages { get; private set; }
 
@@ -193,10 +193,10 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     public async ValueTask FlushAsync(CancellationToken cancellationToken)
     {
         List<(OutgoingSubscription<T> Subscription, Completion? Written)> waits = [];
-        List<(string Name, Completion Finished)>? sharedWaits;
+        List<SharedFlush>? sharedWaits;
         lock (_lock)
         {
-            sharedWaits = _shared.Length > 0 ? BeginSharedFlush() : null;
+            sharedWaits = BeginSharedFlush();
             foreach (var subscription in _subscriptions)
             {
                 var backlog = subscription.Backlog;

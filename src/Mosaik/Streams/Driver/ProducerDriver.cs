@@ -52,6 +52,17 @@ internal abstract class ProducerDriver(StreamId streamId, StreamId? alias, Type 
     /// <summary>Decides again about a reader's waiting writes, and returns the readers that they wait for.</summary>
     public abstract List<WaitPath> RecheckWaitingWrites(WaitingReader reader);
 
+    /// <summary>Whether the stream belongs to a broadcast.</summary>
+    public abstract bool IsBroadcast { get; }
+
+    /// <summary>
+    /// Waits until the shared subscriptions that have members have finished their current messages, for as long as they make progress. Returns
+    /// whether any of them had messages and has finished them.
+    /// </summary>
+    /// <param name="endsAtWrite">Whether a further write ends the wait.</param>
+    /// <param name="cancellationToken">Ends the wait, without an exception.</param>
+    public abstract Task<bool> FinishSharedAsync(bool endsAtWrite, CancellationToken cancellationToken);
+
     /// <summary>Rejects further messages and consumers, and fails all waiting sends.</summary>
     public abstract void MarkClosed();
 

@@ -8,6 +8,7 @@ using Mosaik.Networking.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver.Broadcasting;
+using Mosaik.Streams.Driver.Sharing;
 using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
@@ -45,6 +46,8 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     public BroadcastPeers BroadcastPeers => LazyInitializer.EnsureInitialized(ref field, () => new BroadcastPeers(this));
 
     public ConsumerAdvertisements Consumers => LazyInitializer.EnsureInitialized(ref field, () => new ConsumerAdvertisements(this));
+
+    public SubscriptionDirectory Subscriptions => LazyInitializer.EnsureInitialized(ref field, () => new SubscriptionDirectory(this));
 
     /// <summary>The open consumers that ignore a producer on this node for lack of <c>IncludeOwnNode</c>, with that producer's stream.</summary>
     public ConcurrentDictionary<IConsumerWorker, StreamId> IgnoredLocalStreams { get; } = [];

@@ -152,6 +152,15 @@ internal sealed class StreamMetrics
         return (redelivered, abandoned);
     }
 
+    public (GuardedGauge Backlog, GuardedGauge OldestAge, GuardedGauge Members) CreateSharedGauges() => (
+        _meter.CreateGauge<long>("mosaik.streams.shared.backlog", null, "Unfinished messages of a shared subscription, including those that wait for a member."),
+        _meter.CreateGauge<long>("mosaik.streams.shared.oldest.age", "s", "The age of the oldest unfinished message of a shared subscription."),
+        _meter.CreateGauge<long>("mosaik.streams.shared.members", null, "Members of a shared subscription that are connected to this producer."));
+
+    /// <summary>Returns the histogram that work queues also use. Another description would create a second instrument.</summary>
+    public GuardedHistogram CreateProcessDuration() =>
+        _meter.CreateHistogram("messaging.process.duration", "s", "Time that a handler has run.", tags: null, GuardedHistogram.SecondsBuckets);
+
     /// <summary>Counts messages that the application read.</summary>
     public void RecordConsumed(in TagList labels, long bytes, long items = 1)
     {

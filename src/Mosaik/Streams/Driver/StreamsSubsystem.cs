@@ -19,6 +19,8 @@ internal sealed class StreamsSubsystem(LocalNode local, StreamContext context) :
         var acceptor = new StreamsAcceptor(context, Streams);
         local.Router.Register(WireProtocol.Streams, acceptor);
         context.InProcessLinks.Acceptor = acceptor;
+        if (context.Options is { EmulatesRust: false, IsTool: false })
+            local.StartBackgroundTask(context.Subscriptions.RunAsync);
         return ValueTask.CompletedTask;
     }
 

@@ -120,7 +120,7 @@ internal sealed class Member : IDisposable
             await Host.DelayAsync(hangs ? Timeout.InfiniteTimeSpan : message.IsInstant ? TimeSpan.Zero : PickDuration(), cancellationToken);
             cancellationToken.ThrowIfCancellationRequested();
         }
-        catch (OperationCanceledException) when (!Host.IsDead && !(_world.Now - _stoppedAt >= DrainTimeout))
+        catch (OperationCanceledException) when (!Host.IsDead && (_world.Now - startedAt >= _subscription.Timeout || !(_world.Now - _stoppedAt >= DrainTimeout)))
         {
             hasTimedOut = _world.Now - startedAt >= _subscription.Timeout;
             if (!hasTimedOut)

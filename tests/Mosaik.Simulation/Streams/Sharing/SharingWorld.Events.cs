@@ -17,14 +17,14 @@ internal sealed partial class SharingWorld
     {
         _isUnchanged = false;
         var subscription = Random.Pick(Subscriptions);
-        return Random.NextBelow(12) switch
+        return Random.NextBelow(14) switch
         {
             < 3 when subscription.Members.Count < MaxMembers => AddMemberAsync(subscription),
             < 6 when subscription.Members.Count > 1 => BeginLeaveAsync(Random.Pick(subscription.Members)),
             < 7 => VisitAsync(subscription),
             < 8 => RollAsync(subscription, subscription.Rules[^1]),
             < 10 => RollAsync(subscription, PickRule()),
-            < 11 => ReplaceSourceAsync(Random.Pick(LiveSources)),
+            < 12 => ReplaceSourceAsync(Random.Pick(LiveSources)),
             _ => VacateAsync(subscription),
         };
     }
@@ -36,6 +36,7 @@ internal sealed partial class SharingWorld
     {
         host ??= await PickHostAsync(candidate => !Sources.Exists(source => source.Host == candidate));
         Record(host.Index, "produces", Sources.Count);
+        HasNewSource = true;
         Sources.Add(new Source(this, Sources.Count, host, RandomOf($"source/{Sources.Count}")));
     }
 
@@ -65,6 +66,7 @@ internal sealed partial class SharingWorld
         Record(host.Index, $"leaves {member.Subscription.Name}");
         Faults.Count(FaultKind.Leave);
         member.Subscription.Members.Remove(member);
+        member.Subscription.Departures.Add(null);
         if (GetMembers(host).Count == 0 && !LiveSources.Exists(source => source.Host == host) && !host.Processor.IsPaused && !Random.OneIn(3))
         {
             member.OnStopping();
@@ -103,13 +105,21 @@ internal sealed partial class SharingWorld
         }
     }
 
-    /// <summary>All members leave, and a new one joins before or after the producers' stall timeout.</summary>
+    /// <summary>All members leave, and a new one joins before or after the retirement. A producer may restart meanwhile.</summary>
     private async Task VacateAsync(Subscription subscription)
     {
         Faults.Count(FaultKind.FullRestart);
-        subscription.WasVacant = true;
+        subscription.VacatedAt ??= Now;
         await Task.WhenAll(subscription.Members.ToList().Select(LeaveAsync));
+        var isRetired = Random.OneIn(4);
+        if (isRetired)
+            subscription.IsKnown = false;
+        else if (Random.OneIn(2))
+            await ReplaceSourceAsync(Random.Pick(LiveSources));
         await DelayAsync(Random.Milliseconds(500, 9000));
+        LiveSources.ForEach(source => source.CheckPause(subscription));
+        if (isRetired)
+            await DelayAsync(TimeSpan.FromMinutes(5.5));
         if (Random.OneIn(2))
         {
             // The last losses must be logged although neither a write nor a member wakes the producer.
@@ -131,15 +141,30 @@ internal sealed partial class SharingWorld
         Faults.Count(FaultKind.ProducerRestart);
         Record(host.Index, "stops producing");
         if (Random.OneIn(2))
+            await BuildBacklogAsync();
+        if (Random.OneIn(2))
         {
             await ReplaceHostAsync(host, StopHostAsync);
             return;
         }
 
-        source.IsClosing = true;
-        await ExpectAsync(source.Producer.DisposeAsync().AsTask(), 10, "SS-4", $"{source} is disposed");
+        source.OnClosing();
+        await ExpectAsync(source.Producer.DisposeAsync().AsTask(), 120, "SS-4", $"{source} is disposed");
         source.CheckAccounts(int.MaxValue, "the producer is disposed");
         await AddSourceAsync(Random.OneIn(2) ? host : null);
+    }
+
+    /// <summary>Slows all handlers for some seconds, so that a producer which stops now must wait for them.</summary>
+    private async Task BuildBacklogAsync()
+    {
+        var hosts = _hosts.FindAll(static host => !host.IsSlow);
+        hosts.ForEach(static host => host.IsSlow = true);
+        _background.Add(Spawn("a backlog", async () =>
+        {
+            await DelayAsync(TimeSpan.FromSeconds(4));
+            hosts.ForEach(static host => host.IsSlow = false);
+        }));
+        await DelayAsync(TimeSpan.FromSeconds(1.5));
     }
 
     private List<Member> GetMembers(Host host) => [.. Subscriptions.SelectMany(static subscription => subscription.Members).Where(member => member.Host == host)];
@@ -149,7 +174,7 @@ internal sealed partial class SharingWorld
         Record(host.Index, "stops");
         _hosts.Remove(host);
         var sources = Sources.FindAll(source => source.Host == host);
-        sources.ForEach(static source => source.IsClosing = true);
+        sources.ForEach(static source => source.OnClosing());
         GetMembers(host).ForEach(static member => member.OnStopping());
         await host.Node.DisposeAsync();
         sources.ForEach(static source => source.CheckAccounts(int.MaxValue, "its node has stopped"));
@@ -163,7 +188,7 @@ internal sealed partial class SharingWorld
         foreach (var member in members)
         {
             member.Subscription.Members.Remove(member);
-            member.Subscription.WasVacant |= member.Subscription.Members.Count == 0;
+            member.Subscription.Departures.Add(host);
         }
 
         await ending;

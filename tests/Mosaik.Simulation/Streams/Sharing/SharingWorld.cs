@@ -29,6 +29,9 @@ internal sealed partial class SharingWorld(ulong seed, RunOptions options) : Nod
     /// <summary>Whether no fault has occurred since the world last settled.</summary>
     public bool IsCalm { get; private set; } = true;
 
+    /// <summary>Whether a producer has started since the world last settled.</summary>
+    public bool HasNewSource { get; private set; }
+
     public bool IsLoaded { get; private set; }
 
     public bool HasThrowingHandlers { get; private set; }
@@ -170,7 +173,7 @@ internal sealed partial class SharingWorld(ulong seed, RunOptions options) : Nod
             await DelayAsync(TimeSpan.FromSeconds(30)); // the longest time for which a failing member returns its keys
         sources.ForEach(static source => source.CheckDashboard());
         Subscriptions.ForEach(static subscription => subscription.OnSettled());
-        IsCalm = true;
+        (IsCalm, HasNewSource) = (true, false);
         Record(0, "settled");
 
         var probes = Task.WhenAll(sources.Select(static source => source.ProbeAsync()));

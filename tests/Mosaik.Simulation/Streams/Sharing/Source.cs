@@ -13,11 +13,17 @@ internal sealed class Source
     private const int DeviceCount = 12;
     private const int SiteCount = 5;
 
+    /// <summary>About as many messages fit into the bytes that a subscription without members may hold.</summary>
+    private const int HeldCount = 40;
+
     private readonly SharingWorld _world;
     private readonly SimulationRandom _random;
     private readonly int _index;
     private readonly int _bufferSize;
     private readonly bool _requiresSubscriptions;
+    private int? _unflushedLossNumber; // the oldest accepted message that was given up since a flush last failed
+    private bool _hasLostMessages;
+    private bool _hasServedAll;
     private int _firstUncheckedNumber; // the dashboard's copies of earlier messages have been checked
 
     public Source(SharingWorld world, int index, Host host, SimulationRandom random)
@@ -27,7 +33,8 @@ internal sealed class Source
         Producer = host.Node.Streams.Produce(SharingWorld.Stream, new ProducerOptions<Reading>
         {
             BufferSize = _bufferSize,
-            Lagging = SkipsLagging ? LagPolicy.Skip : default,
+            MaxBufferedBytes = HeldCount * 700,
+            Lagging = SkipsLagging ? LagPolicy.Skip : LagPolicy.SlowProducer,
             OnlineWhen = _requiresSubscriptions ? consumers => world.Subscriptions.Aggregate(consumers, static (c, s) => c.WithSubscription(s.Name)) : null,
             UndeliveredSink = new Sink(this),
         });
@@ -47,7 +54,7 @@ internal sealed class Source
     public List<Message> Unfinished { get; } = [];
 
     /// <summary>Whether the producer or its node has been asked to stop.</summary>
-    public bool IsClosing { get; set; }
+    public bool IsClosing { get; private set; }
 
     public bool IsLive => !IsClosing && !Host.IsDead;
 
@@ -66,8 +73,25 @@ internal sealed class Source
     public async Task FlushAsync()
     {
         var last = Messages.FindLast(static message => message.IsAccepted)?.Reading.Number;
-        await Producer.FlushAsync();
+        while (!await TryFlushAsync())
+            _unflushedLossNumber = null;
+        if (_unflushedLossNumber <= last && !Host.IsDead)
+            _world.Fail("SS-11", $"no flush of {this} has failed for message {_unflushedLossNumber}");
         CheckAccounts(last, "its flush has returned");
+    }
+
+    public void OnClosing()
+    {
+        if (!IsClosing)
+            (IsClosing, _hasServedAll) = (true, IsConnectedToAll);
+    }
+
+    /// <summary>Checks that a subscription without members delays the writes only if it is full.</summary>
+    public void CheckPause(Subscription subscription)
+    {
+        var state = Host.Node.Streams.GetSharedSubscriptions().Find(state => state.Name == subscription.Name);
+        if (state is { Members.Count: 0, UnfinishedCount: < HeldCount - 5 } && Producer.WaitReason?.Contains($"{subscription.Name}, which has no", StringComparison.Ordinal) == true)
+            _world.Fail("SS-12", $"{this} pauses for {subscription.Name}, which holds only {state.UnfinishedCount} messages");
     }
 
     /// <summary>Checks that the messages up to a number are finished or reported in every subscription.</summary>
@@ -134,10 +158,23 @@ internal sealed class Source
     private IEnumerable<PeerId> GetConnected(string? subscription) =>
         Producer.Consumers.Where(channel => channel.IsConnected && channel.SharedSubscription == subscription).Select(static channel => channel.ConsumerId);
 
+    private async Task<bool> TryFlushAsync()
+    {
+        try
+        {
+            await Producer.FlushAsync();
+            return true;
+        }
+        catch (MessagesLostException) when (_hasLostMessages || Host.IsDead)
+        {
+            return false;
+        }
+    }
+
     private async Task RunAsync()
     {
-        // A producer owes nothing to a subscription or a consumer that it has never seen.
-        while (IsLive && !(GetConnected(subscription: null).Any() && _world.Subscriptions.TrueForAll(s => GetConnected(s.Name).Any())))
+        // A producer owes nothing to a consumer that it has never seen, or to a subscription that the other nodes may not know.
+        while (IsLive && !(GetConnected(subscription: null).Any() && _world.Subscriptions.TrueForAll(s => s.IsKnown || GetConnected(s.Name).Any())))
             await Host.DelayAsync(TimeSpan.FromMilliseconds(50));
         try
         {
@@ -179,6 +216,7 @@ internal sealed class Source
             // A member whose messages fail has a reserve of one more buffer.
             var buffers = SkipsLagging || _world.HasThrowingHandlers ? 2 : 1;
             var (count, limit) = (Unfinished.Count(other => !other.IsOverIn(subscription)), _bufferSize * buffers * subscription.RecentMemberCount);
+            limit += subscription.Departures.Count > 0 || !_world.IsCalm || _world.HasNewSource ? HeldCount : 0;
             if (count > limit && !Host.IsDead)
                 _world.Fail("SS-5", $"{this} holds {count} messages for {subscription.Name}, but its buffers have room for {limit}");
         }
@@ -193,11 +231,17 @@ internal sealed class Source
     private void OnReported(Message message)
     {
         _world.Record(Host.Index, "gives up", message.Reading.Number);
-        var allowedCount = _world.Subscriptions.Count(subscription => IsClosing || SkipsLagging || message.Copies[subscription.Index].IsSkipped
-            || !subscription.Rules.TrueForAll(rule => rule.Selects(message.Reading)) || (!_requiresSubscriptions && (subscription.WasVacant || !_world.IsCalm)));
+        var allowedCount = _world.Subscriptions.Count(subscription => (IsClosing && MayBeUnfinished(subscription)) || SkipsLagging || message.Copies[subscription.Index].IsSkipped
+            || !subscription.Rules.TrueForAll(rule => rule.Selects(message.Reading)) || (!_requiresSubscriptions && _world.Now - subscription.VacatedAt >= TimeSpan.FromMinutes(5)));
+        if (message.IsAccepted)
+            (_hasLostMessages, _unflushedLossNumber) = (true, Math.Min(_unflushedLossNumber ?? int.MaxValue, message.Reading.Number));
         if (++message.ReportCount > allowedCount)
             _world.Fail("SS-7", $"{message} is given up without a cause");
     }
+
+    /// <summary>Whether a stopping producer may have lacked members that make progress. Those of its own node must stay.</summary>
+    private bool MayBeUnfinished(Subscription subscription) =>
+        !_hasServedAll || !_world.IsCalm || _world.HasThrowingHandlers || subscription.Departures.Exists(host => host != Host);
 
     private sealed class Sink(Source source) : ChannelWriter<Reading>
     {

@@ -38,8 +38,14 @@ internal sealed class Subscription(SharingWorld world, int index, Rule firstRule
     /// <summary>The number of members that have existed since the world last settled.</summary>
     public int RecentMemberCount { get; set; }
 
-    /// <summary>Whether the subscription has had no member for a while since the world last settled.</summary>
-    public bool WasVacant { get; set; }
+    /// <summary>The members that have gone since the world last settled: the host of each that has ended with its process, and otherwise null.</summary>
+    public List<Host?> Departures { get; } = [];
+
+    /// <summary>When all members left, if they have since the world last settled.</summary>
+    public TimeSpan? VacatedAt { get; set; }
+
+    /// <summary>Whether the running nodes must know the subscription.</summary>
+    public bool IsKnown { get; set; }
 
     /// <summary>Called when all producers serve exactly the current members.</summary>
     public void OnSettled()
@@ -51,7 +57,8 @@ internal sealed class Subscription(SharingWorld world, int index, Rule firstRule
         if (!world.IsCalm)
             _latestHosts.Clear(); // the last to start a key may have been a member that was cut off
         Rules.RemoveRange(0, Rules.Count - 1);
-        (RecentMemberCount, WasVacant) = (Members.Count, false);
+        (RecentMemberCount, VacatedAt, IsKnown) = (Members.Count, null, true);
+        Departures.Clear();
     }
 
     public void OnAttempt(Message message) => message.Copies[index].LastStart = ++_startCount;

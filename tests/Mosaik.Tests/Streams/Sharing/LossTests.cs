@@ -61,7 +61,7 @@ public sealed class LossTests : IDisposable
         });
         for (var i = 0; i < 3; i++)
             await _world.Producer.WriteAsync(new Reading(7, i));
-        await _world.Producer.FlushAsync();
+        await _world.FlushWithLossAsync();
 
         Assert.Equal([0, 0, 0, 1, 1, 1, 1, 1, 2], attempts);
         Assert.Equal(DatumLossCause.HandlerFailed, Assert.Single(losses).Cause);
@@ -89,7 +89,7 @@ public sealed class LossTests : IDisposable
             await _world.DelayAsync(3);
         }
 
-        await _world.Producer.FlushAsync();
+        await _world.FlushWithLossAsync();
         Assert.InRange(crashes, SharingCore.MaxDeliveries, SharingCore.MaxDeliveries + 3); // only crashes with no other message count
         Assert.True(_world.Sink.Reader.TryRead(out var poison) && poison.Number == 3);
         Assert.Equal(199, _world.Handled.DistinctBy(static h => h.Message.Value.Number).Count());
@@ -149,7 +149,7 @@ public sealed class LossTests : IDisposable
     });
 
     [Fact]
-    public void Beside_other_consumers_messages_wait_for_a_member_only_until_the_stall_timeout() => _world.Run(async () =>
+    public void Beside_other_consumers_messages_wait_for_a_member_only_until_the_retirement() => _world.Run(async () =>
     {
         await _world.ProduceAsync();
         await (await _world.StartNodeAsync()).Streams.Consume<Reading>(Readings).When.Subscribed();
@@ -159,14 +159,15 @@ public sealed class LossTests : IDisposable
         await (await _world.JoinAsync()).LeaveAsync();
         _world.AssertAllInOrder(allowsRepeats: false);
 
-        await _world.WriteAndFlushAsync(10);
+        await _world.WriteAsync(10);
+        await _world.FlushWithLossAsync();
         Assert.Equal(10, _world.Sink.Reader.Count);
         await _world.WriteAsync(5);
         Assert.Equal(15, _world.Sink.Reader.Count);
         await _world.DelayAsync(11);
         Assert.Collection(
             _world.Log.Lines.Where(static line => line.Id == 3400),
-            static line => Assert.Contains("given up 10 messages, because it has had no member", line.Text, StringComparison.Ordinal),
+            static line => Assert.Contains("given up 10 messages, because it has no member", line.Text, StringComparison.Ordinal),
             static line => Assert.Contains("given up 5 messages", line.Text, StringComparison.Ordinal));
 
         await _world.DelayAsync(SharingCore.RetentionTime.TotalSeconds);
@@ -196,7 +197,7 @@ public sealed class LossTests : IDisposable
         await _world.JoinAsync(Keyed with { Consumer = new() { MaxDatumBytes = 2, OnLoss = losses.Add } });
         await _world.Producer.WriteAsync(new Reading(1, 1_000_000));
         await _world.Producer.WriteAsync(new Reading(1, 1));
-        await _world.Producer.FlushAsync();
+        await _world.FlushWithLossAsync();
         Assert.Equal((DatumLossCause.TooLarge, 1, 1), (Assert.Single(losses).Cause, _world.Handled.Count, _world.Sink.Reader.Count));
     });
 

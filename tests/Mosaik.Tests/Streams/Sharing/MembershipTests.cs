@@ -179,7 +179,7 @@ public sealed class MembershipTests : IDisposable
         Assert.Contains("another key or filter", _world.SingleLine(3404), StringComparison.Ordinal);
 
         await old.LeaveAsync();
-        await _world.Producer.FlushAsync();
+        await _world.FlushWithLossAsync();
         Assert.Equal([3, 4, 5, 6, 7], _world.Handled.Where(h => h.Member == updated).Select(static h => h.Message.Value.Number));
         Assert.Equal((8, 9), ((await _world.Sink.Reader.ReadAsync()).Number, (await _world.Sink.Reader.ReadAsync()).Number));
         Assert.Contains("2 messages, because the filter", _world.SingleLine(3400), StringComparison.Ordinal);

@@ -21,7 +21,7 @@ public sealed class SharingInputTests : IDisposable
     [Fact]
     public void The_vectors_of_the_protocol_page_hold()
     {
-        Assert.Equal("06616c657274730106446576696365" + "02e807", Convert.ToHexStringLower(Request.Encode()));
+        Assert.Equal("06616c657274730106446576696365" + "02e807" + "01", Convert.ToHexStringLower(Request.Encode()));
         Assert.Equal(Request, SharingRequest.Decode(Request.Encode()));
         var key = KeySelector<Reading>.TryCreate("Device")!.GetHash(new Reading(7, 1)); // the property exists
         var member = Rendezvous.HashMember(PeerId.Parse("58" + new string('6', 62)));
@@ -147,7 +147,7 @@ public sealed class SharingInputTests : IDisposable
         await raw.IntroduceAsync(node);
         byte[][] requests =
         [
-            [], Request.Encode()[..^1], (Request with { Window = 0 }).Encode(), (Request with { Name = "\u001b[2J" }).Encode(),
+            [], Request.Encode()[..^2], (Request with { Window = 0 }).Encode(), (Request with { Name = "\u001b[2J" }).Encode(),
             (Request with { Name = new string('a', 129) }).Encode(), (Request with { Key = new string('a', 5000) }).Encode(),
         ];
         foreach (var request in requests)

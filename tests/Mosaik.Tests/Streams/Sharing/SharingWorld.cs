@@ -77,6 +77,13 @@ internal sealed class SharingWorld : IDisposable
         await Producer.FlushAsync();
     }
 
+    /// <summary>Expects a flush to report a loss, and waits until the other messages are finished.</summary>
+    public async Task FlushWithLossAsync()
+    {
+        await Assert.ThrowsAsync<MessagesLostException>(() => Producer.FlushAsync().AsTask());
+        await Producer.FlushAsync();
+    }
+
     /// <summary>The member that has handled the latest message of each device.</summary>
     public Dictionary<int, Member> GetOwners() => Handled.GroupBy(static h => h.Message.Value.Device).ToDictionary(static g => g.Key, static g => g.Last().Member);
 

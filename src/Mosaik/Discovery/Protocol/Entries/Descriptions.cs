@@ -33,8 +33,12 @@ internal static class Descriptions
     /// <summary>The ticket class under which a node lists its consumers of streams. That ticket is exempt from the ticket limits.</summary>
     public static TicketClass ConsumersClass { get; } = (TicketClass)UniqueId.Hash("mosaik.net/streams/consumers/1"u8);
 
+    /// <summary>The ticket class under which a node lists the shared subscriptions that it knows. That ticket is exempt from the ticket limits.</summary>
+    public static TicketClass SubscriptionsClass { get; } = (TicketClass)UniqueId.Hash("mosaik.net/streams/subscriptions/1"u8);
+
     public static bool IsExemptFromLimits(TicketClass ticketClass) =>
-        ticketClass == GroupDefinitionsClass || ticketClass == QuotaUsageClass || ticketClass == FunctionsClass || ticketClass == ConsumersClass;
+        ticketClass == GroupDefinitionsClass || ticketClass == QuotaUsageClass || ticketClass == FunctionsClass || ticketClass == ConsumersClass
+        || ticketClass == SubscriptionsClass;
 
     public static TicketClass GetTicketClass(string name)
     {

@@ -13,6 +13,7 @@ internal sealed class SharedSubscription
 
     private readonly WaitBudget _throttling = new(FanOutCore.ThrottlingReportDelay, recoveryRate: 1);
     private readonly SortedDictionary<AbandonCause, long> _unloggedLosses = [];
+    private readonly (GuardedGauge Backlog, GuardedGauge OldestAge, GuardedGauge Members) _gauges;
     private List<SharedMember> _blockers = []; // of the last write that had to wait
     private bool _hasBlockedWrite; // since the last check
     private TimeSpan? _throttledAt;
@@ -23,21 +24,38 @@ internal sealed class SharedSubscription
     public SharedSubscription(SharingCore core, StreamContext context, TagList streamLabels)
     {
         Core = core;
-        Flushes = new FlushWaiters(context.Scheduler);
+        (Flushes, Drains) = (new FlushWaiters(context.Scheduler), new FlushWaiters(context.Scheduler));
         streamLabels.Add("subscription", core.Name);
         Labels = streamLabels;
         Counters = context.Metrics.CreateSharedCounters(Labels);
+        _gauges = context.Metrics.CreateSharedGauges();
     }
 
     public SharingCore Core { get; }
 
+    /// <summary>The application's flushes, which a loss ends early.</summary>
     public FlushWaiters Flushes { get; }
+
+    /// <summary>The waits of a stopping producer.</summary>
+    public FlushWaiters Drains { get; }
 
     public TagList Labels { get; }
 
     public (GuardedCounter Redelivered, GuardedCounter Abandoned) Counters { get; }
 
     public bool HasLoggedKeyError { get; set; }
+
+    /// <summary>Whether the producer no longer lists the subscription, so that a loss must be logged at once.</summary>
+    public bool IsForgotten { get; set; }
+
+    /// <summary>The number of the application's flushes that wait for this subscription.</summary>
+    public int PendingFlushCount { get; set; }
+
+    /// <summary>The part of <see cref="SharingCore.LostCount"/> for which a flush has failed.</summary>
+    public long FlushedLossCount { get; set; }
+
+    /// <summary>Whether a flush waits for this subscription, or a write has waited since the last check.</summary>
+    public bool IsAwaited => _hasBlockedWrite || PendingFlushCount > 0;
 
     /// <summary>The time at which losses that are not logged yet are due, or null if there are none.</summary>
     public TimeSpan? NextLogAt => _unloggedLosses.Count > 0 ? _loggedAt + LogInterval : null;
@@ -63,7 +81,26 @@ internal sealed class SharedSubscription
         return Describe(_blockers);
     }
 
-    public void CompleteFlushes() => Flushes.OnWritten(Core.FinishedPrefix);
+    public void CompleteFlushes()
+    {
+        Flushes.OnWritten(Core.LostCount > FlushedLossCount ? long.MaxValue : Core.FinishedPrefix);
+        Drains.OnWritten(Core.FinishedPrefix);
+    }
+
+    /// <summary>Returns the error for a flush that began when <paramref name="knownCount"/> losses had been reported, or null without a further loss.</summary>
+    public MessagesLostException? FindLoss(string stream, long knownCount) =>
+        Core.LostCount > knownCount ? new(stream, Core.Name, Core.LostCount - knownCount, SharingHealth.Describe(Core.LastLoss.Cause)) : null;
+
+    public (long Backlog, long OldestAge, long Members) Measure(TimeSpan now) =>
+        (Core.Count, (long)(now - Core.OldestAcceptedAt).GetValueOrDefault().TotalSeconds, Core.Members.Count);
+
+    /// <summary>Records the result of <see cref="Measure"/>. The caller must not hold the lock, because listeners are application code.</summary>
+    public void Record((long Backlog, long OldestAge, long Members) values)
+    {
+        _gauges.Backlog.Record(values.Backlog, Labels);
+        _gauges.OldestAge.Record(values.OldestAge, Labels);
+        _gauges.Members.Record(values.Members, Labels);
+    }
 
     public long TakeRedeliveredCount()
     {
@@ -81,7 +118,7 @@ internal sealed class SharedSubscription
     /// <summary>Returns the losses that must be logged now. Each loss is logged, but at most one batch of them per interval.</summary>
     public List<(AbandonCause Cause, long Count)> TakeUnloggedLosses(TimeSpan now, bool isLastChance)
     {
-        if (_unloggedLosses.Count == 0 || (now < NextLogAt && !isLastChance))
+        if (_unloggedLosses.Count == 0 || (now < NextLogAt && !isLastChance && !IsForgotten))
             return [];
         List<(AbandonCause, long)> losses = [.. _unloggedLosses.Select(static pair => (pair.Key, pair.Value))];
         _unloggedLosses.Clear();
@@ -94,6 +131,8 @@ internal sealed class SharedSubscription
         Core.Count, (now - Core.OldestAcceptedAt).GetValueOrDefault(), Core.RedeliveredCount, Core.AbandonedCount)
     {
         LastLoss = _lastLoss is var (cause, at) ? (cause, now - at) : null,
+        IsRetired = Core.IsAbandoning,
+        AcceptedCount = Core.AcceptedCount,
         OldestMember = Core.OldestMember?.Id,
         Blocker = now - _throttledAt < TimeSpan.FromSeconds(1) ? Describe(_blockers) : null,
         Trouble = Core.GetTrouble(now),

@@ -24,6 +24,12 @@ internal sealed record SharedSubscriptionState(
 
     /// <summary>The failures that delay the messages. Only the producer's own node knows them.</summary>
     public SharingTrouble? Trouble { get; init; }
+
+    /// <summary>Whether the subscription gives up each new message for lack of members. Only the producer's own node knows it.</summary>
+    public bool IsRetired { get; init; }
+
+    /// <summary>The messages that the subscription has ever accepted. Only the producer's own node knows it.</summary>
+    public long AcceptedCount { get; init; }
 }
 
 /// <summary>One producer's view of a member of a shared subscription.</summary>

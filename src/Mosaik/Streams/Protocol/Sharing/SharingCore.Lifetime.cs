@@ -3,31 +3,69 @@ using Mosaik.Networking.Frames;
 
 namespace Mosaik.Streams.Protocol.Sharing;
 
-/// <content>Decides how long a subscription without members keeps its messages, and records the messages that it gives up.</content>
+/// <content>
+/// Decides how long a subscription without members keeps its messages, and records the messages that it gives up
+/// (docs/protocol/streams.md#a-subscription-without-members).
+/// </content>
 internal sealed partial class SharingCore
 {
+    /// <summary>How long messages must have waited for a member, while the producer was online, before the subscription may be retired.</summary>
+    public static readonly TimeSpan RetirementTime = TimeSpan.FromMinutes(5);
+
     /// <summary>How long a subscription without members and messages is remembered, and counts the messages that it misses.</summary>
     public static readonly TimeSpan RetentionTime = TimeSpan.FromHours(1);
 
-    private TimeSpan _lastMemberLeftAt;
+    /// <summary>The memory of a held message beside its payload. Without it, the byte limit would admit millions of small messages.</summary>
+    private const int OverheadBytes = 700;
+
+    /// <summary>The part of a returned member's pace that reduces its backlog. The writers get the remainder, so they never pause for the whole backlog.</summary>
+    private const double CatchUpShare = 0.25;
+
+    private TimeSpan _unusedSince;
     private TimeSpan? _unservedSince; // since when messages have waited for a member while the producer was online
+    private TimeSpan? _unservedBeforeLastMember;
     private TimeSpan _lastProgressAt;
+    private double _catchUpLimit; // the number of messages that the subscription may keep after a member has returned
     private bool _isStalled;
-    private bool _isVacant;
-    private bool _isUnproven = true; // no member has finished a message since the subscription was new or abandoning
+    private bool _isSilent; // it has members, but none of them answers
+    private bool _isUnproven = true; // no member has finished a message since the subscription was new or retired
+    private bool _hasProvisionalRule;
 
     /// <summary>The payload bytes of the unfinished messages.</summary>
     public long Bytes => _buffer.Bytes;
 
     public long AbandonedCount { get; private set; }
 
-    /// <summary>Whether the subscription has lacked members for so long that each new message is given up at once.</summary>
+    /// <summary>The messages that were accepted and later given up. Each of them must fail a flush.</summary>
+    public long LostCount { get; private set; }
+
+    /// <summary>The highest position among the messages in <see cref="LostCount"/>, and the cause of the latest loss.</summary>
+    public (long Position, AbandonCause Cause) LastLoss { get; private set; }
+
+    /// <summary>Whether the subscription is retired, so that each new message is given up at once, until a member connects.</summary>
     public bool IsAbandoning { get; private set; }
 
-    /// <summary>The time at which the driver may forget the subscription, or null while it has members or messages.</summary>
-    public TimeSpan? ExpiresAt => _members.Count == 0 && Count == 0 ? _lastMemberLeftAt + RetentionTime : null;
+    /// <summary>Whether the stream has a receiver outside this subscription. The driver sets it before each check.</summary>
+    public bool HasOtherReceivers { get; set; }
 
-    private bool HasRoomToHold => _isVacant && Count == 0;
+    /// <summary>Whether a write or a flush waits for this subscription. The driver sets it before each check.</summary>
+    public bool IsAwaited { get; set; }
+
+    /// <summary>Whether only other nodes have reported the subscription, and no member has connected yet.</summary>
+    public bool IsExpected => _hasProvisionalRule && _members.Count == 0;
+
+    /// <summary>The time at which the driver may forget the subscription, or null while it has members or messages.</summary>
+    public TimeSpan? ExpiresAt => _members.Count == 0 && Count == 0 ? _unusedSince + RetentionTime : null;
+
+    /// <summary>Whether a message is accepted regardless of <see cref="SharingLimits.BufferSize"/>, so that an absent member pauses nobody.</summary>
+    private bool HasRoomToHold => (_members.Count == 0 || (_isSilent && HasOtherReceivers) || Count < _catchUpLimit)
+        && _buffer.Bytes + ((long)Count * OverheadBytes) < limits.MaxBufferedBytes;
+
+    /// <summary>Marks a new subscription as reported by other nodes. Its rule must select every message, because the members' rule is unknown.</summary>
+    public void Expect(TimeSpan now) => (_hasProvisionalRule, _unusedSince) = (true, now);
+
+    /// <summary>Discards the messages of an expected subscription that turns out not to be this producer's. They are no loss.</summary>
+    public void Dismiss() => AbandonAll(AbandonCause.RuleChanged);
 
     /// <summary>Removes all members, and gives up all unfinished messages.</summary>
     public void Close()
@@ -37,40 +75,64 @@ internal sealed partial class SharingCore
         AbandonAll(AbandonCause.Closed);
     }
 
-    private void OnMemberAdded() => (IsAbandoning, _unservedSince) = (false, null);
+    private void OnMemberAdded()
+    {
+        if (_members.Count == 1 || _isSilent)
+            BeginCatchingUp();
+        (IsAbandoning, _unservedBeforeLastMember, _unservedSince) = (false, _unservedSince, null);
+    }
 
-    private void OnMemberGone(TimeSpan now) => _lastMemberLeftAt = now;
+    private void BeginCatchingUp() => (_isSilent, _catchUpLimit) = (false, Count > limits.BufferSize ? (double)Count + limits.BufferSize : 0);
 
-    /// <summary>A refused member keeps retrying, and each attempt would otherwise block the other consumers again.</summary>
+    private void OnMemberGone(TimeSpan now) => (_unusedSince, _hasProvisionalRule) = (now, false);
+
+    /// <summary>A refused member keeps retrying. Its attempts must neither postpone the retirement, nor start a wait of their own.</summary>
     private void OnMemberRefused(bool isOnline)
     {
-        if (_isUnproven && isOnline && _members.Count == 0)
-            StartAbandoning();
+        if (_members.Count > 0)
+            return;
+        _unservedSince = _unservedBeforeLastMember;
+        if (_isUnproven && isOnline)
+            Retire();
     }
 
     /// <summary>Records that a member has finished a message.</summary>
-    private void OnProgress(TimeSpan now) => (_lastProgressAt, _isStalled, _isUnproven) = (now, false, false);
+    private void OnProgress(TimeSpan now)
+    {
+        (_lastProgressAt, _isStalled, _isUnproven, _hasProvisionalRule, _unservedBeforeLastMember) = (now, false, false, false, null);
+        if (_isSilent)
+            BeginCatchingUp();
+        _catchUpLimit = Count > limits.BufferSize ? _catchUpLimit - CatchUpShare : 0;
+    }
 
     private void CheckLifetime(TimeSpan now, bool isOnline, bool hasAnsweringMember)
     {
-        _isVacant = !hasAnsweringMember;
+        if (_isSilent && hasAnsweringMember)
+            BeginCatchingUp();
+        _isSilent = _members.Count > 0 && !hasAnsweringMember;
+
+        // An offline producer has no other consumer, or its condition requires this subscription.
         _unservedSince = _members.Count == 0 && isOnline && Count > 0 ? _unservedSince ?? now : null;
-        if (now - _unservedSince >= limits.StallTimeout)
-            StartAbandoning();
+        if (IsAwaited && now - _unservedSince >= RetirementTime)
+        {
+            _unusedSince = now; // the status must report the loss
+            Retire();
+        }
+
         _isStalled = now - OldestAcceptedAt >= limits.StallTimeout && now - _lastProgressAt >= limits.StallTimeout;
     }
 
-    /// <summary>Gives a new message up if the subscription cannot keep it, and returns whether it has.</summary>
+    /// <summary>Gives a new message up if the subscription cannot keep it, and returns whether it has. Such a message fails no flush.</summary>
     private bool TryMiss(SharedFrame frame, ulong key)
     {
-        if (!IsAbandoning && !(limits.SkipsLagging && IsLagging(key)))
+        if (!IsAbandoning && !(limits.SkipsLagging && !HasRoomToHold && IsLagging(key)))
             return false;
         frame.AddReference();
-        Abandon(frame, AcceptedCount, IsAbandoning ? AbandonCause.NoMember : AbandonCause.Lagging);
+        Report(frame, _members.Count == 0 ? AbandonCause.NoMember : AbandonCause.Lagging);
         return true;
     }
 
-    private void StartAbandoning()
+    private void Retire()
     {
         (IsAbandoning, _isUnproven) = (true, true);
         AbandonAll(AbandonCause.NoMember);
@@ -87,10 +149,19 @@ internal sealed partial class SharingCore
 
     private void Abandon(SharedFrame frame, long position, AbandonCause cause)
     {
-        AbandonedCount++;
-        LastAbandonedPosition = Math.Max(LastAbandonedPosition, position);
-        Effects.Abandoned.Add((frame, cause));
+        if (cause == AbandonCause.RuleChanged && _hasProvisionalRule)
+        {
+            frame.Release(); // the members have never wanted it
+            return;
+        }
+
+        (LostCount, LastLoss) = (LostCount + 1, (Math.Max(LastLoss.Position, position), cause));
+        Report(frame, cause);
     }
 
-    private long LastAbandonedPosition { get; set; }
+    private void Report(SharedFrame frame, AbandonCause cause)
+    {
+        AbandonedCount++;
+        Effects.Abandoned.Add((frame, cause));
+    }
 }

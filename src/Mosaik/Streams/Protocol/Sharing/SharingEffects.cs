@@ -12,7 +12,7 @@ internal enum AbandonCause
     /// <summary>The message has been delivered <see cref="SharingCore.MaxDeliveries"/> times, and its member has failed each time.</summary>
     TooManyDeliveries,
 
-    /// <summary>The subscription has had no member for the stall timeout, while the producer was online.</summary>
+    /// <summary>The subscription has no member, and is retired or may not delay the writes.</summary>
     NoMember,
 
     /// <summary>The member lags, and the producer's policy is <see cref="LagPolicy.Skip"/>.</summary>

@@ -19,24 +19,28 @@ internal static class SharingHealth
     {
         AbandonCause.Skipped => ("a member's handler has thrown in each attempt, or the member cannot read them", "Look for the cause in the members' logs."),
         AbandonCause.TooManyDeliveries => ($"their member has failed in each of {SharingCore.MaxDeliveries} deliveries", "Check whether they crash the handler."),
-        AbandonCause.NoMember => ("it has had no member for StallTimeout", "Start a member. To make writes wait instead, require the subscription in OnlineWhen."),
+        AbandonCause.NoMember => (
+            "it has no member that can take them, and other consumers must not wait any longer",
+            "Start a member. To make writes wait instead, require the subscription in OnlineWhen."),
         AbandonCause.Lagging => ("their member lags, and Lagging is Skip", "Raise Concurrency, or add members."),
         AbandonCause.RuleChanged => ("the filter of its new members does not select them", "Flush the producers before the filter changes."),
-        _ => ("the producer has closed before they were finished", "Their members may still handle them. Call FlushAsync first, or raise DrainTimeout."),
+        _ => ("the producer has closed before they were finished", "Their members may still handle them. Call FlushAsync first, or allow more time to stop."),
     };
 
     public static IEnumerable<Finding> Diagnose(SharedSubscriptionState state)
     {
         var subject = DescribeSubscription(state.Stream, state.Name);
         var recentLoss = state.LastLoss is var (cause, age) && age < LossWindow ? cause : default(AbandonCause?);
-        var isDropping = state.Members.Count == 0 && recentLoss == AbandonCause.NoMember;
+        var isDropping = state.Members.Count == 0 && (recentLoss == AbandonCause.NoMember || (state.IsRetired && state.AbandonedCount > 0));
         if (isDropping || (state.Members.Count == 0 && state.OldestAge >= VacancyDelay))
         {
+            var isHarmful = isDropping || state.Blocker is not null || state.OldestAge >= SharingCore.RetirementTime;
             yield return new Finding(
-                "subscription-without-members", isDropping ? FindingLevel.Degraded : FindingLevel.Notice, $"The {subject} has no members.",
+                "subscription-without-members", isHarmful ? FindingLevel.Degraded : FindingLevel.Notice, $"The {subject} has no members.",
                 $"Its last member has stopped or failed. {state.UnfinishedCount} messages wait, and {state.AbandonedCount} were given up.",
-                isDropping ? "The producer stays online for other consumers, and gives the subscription's messages up." : "Nobody handles its messages.",
-                "Start a member. If the subscription is no longer needed, restart the producers.");
+                isDropping ? "The subscription's messages are lost. The producer's UndeliveredSink gets them, if it has one."
+                : state.Blocker is not null ? "Its buffer is full, so writes wait for all consumers." : "The producer keeps its messages, and flushes wait for them.",
+                "Start a member. If the subscription is no longer needed, restart the producers once it has had no member for five minutes.");
         }
         else if (recentLoss is { } loss)
         {

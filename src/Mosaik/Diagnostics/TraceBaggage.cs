@@ -1,15 +1,15 @@
 using System.Diagnostics;
-using Mosaik.Jobs.Protocol;
 
-namespace Mosaik.Jobs.Driver;
+namespace Mosaik.Diagnostics;
 
 /// <summary>
-/// Stores distributed tracing baggage as a list member in a job's W3C <c>tracestate</c> header. The stored job format has no other field
-/// for baggage that all releases accept. For example: <c>vendor=1,mosaik-baggage=tenant:acme;user:42;</c>.
+/// Stores distributed tracing baggage as a list member in the W3C <c>tracestate</c> header of a job or message. The stored job format has
+/// no other field for baggage that all releases accept. For example: <c>vendor=1,mosaik-baggage=tenant:acme;user:42;</c>.
 /// </summary>
-internal static class JobBaggage
+internal static class TraceBaggage
 {
     private const string MemberPrefix = "mosaik-baggage=";
+    private const int MaxStateLength = 512;
 
     /// <summary>
     /// The maximum length of the encoded baggage, chosen so that the baggage and a trace state of maximum length fit into one job header.
@@ -23,7 +23,7 @@ internal static class JobBaggage
     public static string CreateHeader(Activity span)
     {
         var state = GetTraceState(span.TraceStateString);
-        if (state is null || !JobText.IsValid(state, JobLimits.MaxTextLength) || !System.Text.Ascii.IsValid(state))
+        if (state is null || state.Length > MaxStateLength || state.AsSpan().ContainsAnyExceptInRange(' ', '~'))
             state = "";
         var items = "";
         foreach (var (key, value) in span.Baggage.DistinctBy(static item => item.Key, StringComparer.Ordinal))
