@@ -11,6 +11,8 @@ namespace Mosaik.Mainline.Tests;
 /// <summary>Discovery through the DHT. Each node knows only its network's name and one DHT node. Everything runs in memory.</summary>
 public sealed class DhtSearchTests
 {
+    private const string Key = "the first key of this network", OtherKey = "the second key of this network";
+
     private static readonly NetworkId Name = NetworkId.From("my-app");
 
     [Theory, Slow]
@@ -119,6 +121,58 @@ public sealed class DhtSearchTests
         });
     }
 
+    [Theory]
+    [InlineData(DhtScheme.SharedRecord, null), InlineData(DhtScheme.SharedRecord, OtherKey), InlineData(DhtScheme.SlotChain, null), InlineData(DhtScheme.SlotChain, OtherKey)]
+    public void Nodes_with_a_key_publish_nothing_under_the_name_alone(DhtScheme scheme, string? nextKey)
+    {
+        using var net = new DhtTestnet();
+        net.Run(async () =>
+        {
+            await net.AddServersAsync(3);
+            await using var one = await StartAsync(net, 1, scheme, static o => o with { Key = Key });
+            await using var other = await StartAsync(net, 2, scheme, o => o with { Key = nextKey ?? Key, PreviousKey = nextKey is null ? null : Key });
+            await UntilAsync(net, () => one.Discovery.Catalog.SignedPeersCount == 1, 30);
+            await using var client = net.AddClient();
+            Assert.Null(await client.GetMostRecentAsync(new SharedRecord(Name).Key.PeerId.ToByteArray()));
+            Assert.Empty(await ReadSlotsAsync(net));
+        });
+    }
+
+    /// <summary>As in release 0.3, the last node has the key, is listed under the name alone, and cannot find the others.</summary>
+    [Fact]
+    public void A_node_in_the_open_record_is_contacted_each_time_that_it_starts()
+    {
+        using var net = new DhtTestnet();
+        net.Run(async () =>
+        {
+            await net.AddServersAsync(3);
+            await using var one = await StartAsync(net, 1, configure: static o => o with { Key = Key });
+            await using var other = await StartAsync(net, 2, configure: static o => o with { Key = Key });
+            await UntilAsync(net, () => one.Discovery.Catalog.SignedPeersCount == 1, 30);
+
+            var (host, identity, record) = (net.Network.AddHost(), SecretKey.FromText("old"), new SharedRecord(Name));
+            var entry = RecordEntry.Create(identity.PeerId, 900, 0, [new TransportAddress.Ip(new IPEndPoint(host.Address, 4433))]);
+            await using var client = net.AddClient();
+            Assert.Equal(PutResult.Stored, await client.PutAsync(MutableItem.Sign(record.Key.ExportSeed(), record.Write([entry]), 1), null));
+            for (var start = 0; start < 2; start++)
+            {
+                await using (var old = await StartAsync(net, 3 + start, configure: o => o with
+                {
+                    Key = Key,
+                    SecretKey = identity,
+                    DhtNodes = [],
+                    BindAddresses = [new IPEndPoint(host.Address, 4433)],
+                    SocketFactory = host.OpenSocket,
+                }))
+                {
+                    await UntilAsync(net, () => old.Discovery.Catalog.SignedPeersCount == 2, 90);
+                }
+
+                await Task.Delay(TimeSpan.FromMinutes(2), net.Scheduler.TimeProvider);
+            }
+        });
+    }
+
     [Fact]
     public void Dht_bootstrap_nodes_are_empty_by_default_and_validated()
     {
@@ -149,10 +203,11 @@ public sealed class DhtSearchTests
         return [.. record.Read(item!.Value.Span)!.Select(static e => e.Peer)];
     }
 
-    private static async Task<Network> StartAsync(DhtTestnet net, int number, DhtScheme scheme = DhtScheme.SharedRecord)
+    private static async Task<Network> StartAsync(
+        DhtTestnet net, int number, DhtScheme scheme = DhtScheme.SharedRecord, Func<NetworkOptions, NetworkOptions>? configure = null)
     {
         var host = net.Network.AddHost();
-        return await ProtocolNode.StartAsync(Name, new NetworkOptions
+        var options = new NetworkOptions
         {
             BindAddresses = [new IPEndPoint(host.Address, 4433)],
             DhtNodes = net.Bootstrap,
@@ -162,7 +217,8 @@ public sealed class DhtSearchTests
             TimeProvider = net.Scheduler.TimeProvider,
             Scheduler = net.Scheduler,
             Random = net.Random($"node/{number}"),
-        });
+        };
+        return await ProtocolNode.StartAsync(Name, configure?.Invoke(options) ?? options);
     }
 
     private static async Task UntilAsync(DhtTestnet net, Func<bool> condition, int seconds)

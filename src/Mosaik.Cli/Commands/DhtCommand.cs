@@ -7,6 +7,7 @@ using Mosaik.Hosting.Settings;
 using Mosaik.Mainline;
 using Mosaik.Mainline.Driver;
 using Mosaik.Networking;
+using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 
@@ -47,6 +48,7 @@ internal static class DhtCommand
         {
             NodeOptions.Network, NodeOptions.Dht, Scheme, CheckStatus, NoCheckStatus, Timeout, NodeOptions.Relays,
         };
+        NodeOptions.NetworkKeyOption.AddTo(command);
         NodeOptions.RelayToken.AddTo(command);
         command.Validators.Add(static result =>
         {
@@ -67,7 +69,8 @@ internal static class DhtCommand
         {
             var network = NetworkId.From(parseResult.GetRequiredValue(NodeOptions.Network));
             var isSharedScheme = parseResult.GetValue(Scheme) != SlotsScheme;
-            var entries = await ReadEntriesAsync(network, isSharedScheme, parseResult.GetValue(NodeOptions.Dht) ?? [], cancellation);
+            var key = NodeOptions.NetworkKeyOption.ReadValue(parseResult) is { } text ? new NetworkKey(text, previousKey: null) : null;
+            var entries = await ReadEntriesAsync(NetworkKey.GetRecordIds(network, key)[0], isSharedScheme, parseResult.GetValue(NodeOptions.Dht) ?? [], cancellation);
             var statuses = parseResult.GetValue(NoCheckStatus)
                 ? null
                 : await PingAllAsync(network, entries, parseResult, cancellation);
@@ -103,6 +106,7 @@ internal static class DhtCommand
         var timeout = parseResult.GetValue(Timeout) ?? DefaultTimeout;
         var options = new NetworkOptions
         {
+            Key = NodeOptions.NetworkKeyOption.ReadValue(parseResult),
             Relay = RelayMode.FromSetting(parseResult.GetValue(NodeOptions.Relays) ?? []),
             RelayToken = NodeOptions.GetRelayToken(parseResult),
         };

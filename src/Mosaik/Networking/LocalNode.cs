@@ -47,6 +47,7 @@ public sealed partial class LocalNode
         NetworkKey? key)
     {
         NetworkId = network;
+        RecordIds = NetworkKey.GetRecordIds(network, key);
         SecretKey = secretKey;
         Endpoint = transport;
         _context = context;
@@ -86,6 +87,9 @@ public sealed partial class LocalNode
 
     /// <summary>The network this node belongs to.</summary>
     public NetworkId NetworkId { get; }
+
+    /// <inheritdoc cref="NetworkKey.GetRecordIds"/>
+    internal IReadOnlyList<NetworkId> RecordIds { get; }
 
     /// <summary>Whether a breakpoint can pause the process while the node's clock runs on. Virtual time pauses too. Only tests set this property.</summary>
     internal bool IsDebugged { get => field || (System.Diagnostics.Debugger.IsAttached && _context.TimeProvider == TimeProvider.System); set; }

@@ -1,9 +1,12 @@
 using System.Net.NetworkInformation;
+using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
 using Mosaik.Groups;
+using Mosaik.Mdns;
 using Mosaik.Mdns.Driver;
+using Mosaik.Mdns.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Testing;
 using Mosaik.Tests.Groups;
@@ -14,6 +17,8 @@ namespace Mosaik.Tests.Discovery;
 /// <summary>Tests mDNS discovery on an in-memory LAN, with nodes that know only their network's name.</summary>
 public sealed class LocalNetworkSearchTests
 {
+    private const string Key = "the first key of this network", OtherKey = "the second key of this network";
+
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
     [Theory]
@@ -117,7 +122,48 @@ public sealed class LocalNetworkSearchTests
         });
     }
 
-    private static Task<Network> StartAsync(DiscoveryWorld world, MemoryLan lan, string? network = null) => world.StartAsync(
+    [Theory]
+    [InlineData(null), InlineData(OtherKey)]
+    public void Nodes_with_a_key_find_each_other_and_announce_nothing_that_the_name_alone_gives(string? nextKey)
+    {
+        using var world = new DiscoveryWorld();
+        var lan = new MemoryLan(1);
+        world.Run(async () =>
+        {
+            var one = await StartAsync(world, lan, configure: static o => o with { Key = Key });
+            await StartAsync(world, lan, configure: o => o with { Key = nextKey ?? Key, PreviousKey = nextKey is null ? null : Key });
+            await world.UntilAsync(() => one.Discovery.Catalog.SignedPeersCount == 1, 10 * Second, "a complete catalog");
+            await world.DelayAsync(30 * Second);
+            Assert.Contains(lan.Messages, static message => message.Contains("mosaik-net=", StringComparison.Ordinal));
+            Assert.DoesNotContain(lan.Messages, message => message.Contains(GetOpenMarker(one), StringComparison.Ordinal));
+        });
+    }
+
+    [Fact]
+    public void A_node_that_knows_only_the_open_marker_is_contacted()
+    {
+        using var world = new DiscoveryWorld();
+        var lan = new MemoryLan(1);
+        world.Run(async () =>
+        {
+            var one = await StartAsync(world, lan, configure: static o => o with { Key = Key });
+            await StartAsync(world, lan, configure: static o => o with { Key = Key });
+            await world.DelayAsync(90 * Second);
+
+            // As in release 0.3, this node has the key, announces the open marker, and contacts no node with another marker.
+            var old = await world.StartAsync(configure: static o => o with { Key = Key });
+            var announcement = new MdnsAnnouncement(Base32.Encode(old.Local.Id.AsSpan()), [.. old.Local.Address.EndPoints], [GetOpenMarker(old)]);
+            lan.Connect().Send(1, overIpv6: false, MdnsMessage.WriteResponse("_mosaik._udp.local", announcement));
+            await world.UntilAsync(() => old.Discovery.Catalog.SignedPeersCount == 2, 5 * Second, "a complete catalog");
+            Assert.Equal(2, one.Discovery.Catalog.SignedPeersCount);
+        });
+    }
+
+    private static string GetOpenMarker(Network node) => $"mosaik-net={Convert.ToHexStringLower(node.NetworkId.Derive("mosaik.mdns.v1").AsSpan()[..8])}";
+
+    private static Task<Network> StartAsync(
+        DiscoveryWorld world, MemoryLan lan, string? network = null, Func<NetworkOptions, NetworkOptions>? configure = null) => world.StartAsync(
+        configure: configure,
         network: network is { } name ? NetworkId.From(name) : default(NetworkId?),
         more: n => new MdnsSearch(n.Local, n.Discovery.Driver, lan.Random(), NullLogger.Instance, lan.Connect()));
 
@@ -128,6 +174,8 @@ public sealed class LocalNetworkSearchTests
         private readonly List<Port> _ports = [];
 
         public SimulationRandom Random() => _random.Stream($"{_ports.Count}");
+
+        public List<string> Messages { get; } = [];
 
         public bool IsDown { get; set; }
 
@@ -158,6 +206,7 @@ public sealed class LocalNetworkSearchTests
 
             public void Send(int networkInterface, bool overIpv6, ReadOnlySpan<byte> message)
             {
+                lan.Messages.Add(Encoding.Latin1.GetString(message));
                 foreach (var port in lan._ports)
                     port._received(new MulticastDatagram(networkInterface, overIpv6, message.ToArray()));
             }

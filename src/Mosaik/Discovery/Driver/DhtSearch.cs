@@ -99,7 +99,9 @@ internal abstract class DhtSearch(LocalNode node, DiscoveryDriver discovery, Dht
     /// Stores the address of a peer found in the DHT, and asks discovery to contact the peer. Returns true if the peer is new or its
     /// address changed.
     /// </summary>
-    protected bool ContactPeer(EndpointAddress address)
+    /// <param name="address">The listed address.</param>
+    /// <param name="isInOtherRecord">Whether the peer publishes in another record than this node, and so may be unable to find this node.</param>
+    protected bool ContactPeer(EndpointAddress address, bool isInOtherRecord = false)
     {
         if (address.Id == Node.Id)
             return false;
@@ -108,9 +110,10 @@ internal abstract class DhtSearch(LocalNode node, DiscoveryDriver discovery, Dht
             _contactedPeers.Remove(expiredContact.Key);
         Node.UpdateAddresses((book, at) => book.Add(address.Id, AddressSource.Dht, address.Addresses, at));
 
-        // Contact the same address again only while this node is isolated, and at most once per RecontactInterval.
+        // Contact the same address again only while one side may be isolated, and at most once per RecontactInterval.
         var isUnchanged = _contactedPeers.TryGetValue(address.Id, out var lastContact) && lastContact.Address.Equals(address);
-        if (isUnchanged && (!IsIsolated || now - lastContact.At < RecontactInterval))
+        var mayBeIsolated = IsIsolated || (isInOtherRecord && !Discovery.State.SignedEntries.ContainsKey(address.Id));
+        if (isUnchanged && (!mayBeIsolated || now - lastContact.At < RecontactInterval))
             return false;
         _contactedPeers[address.Id] = (address, now);
         Discovery.OnPeerHint(address.Id);

@@ -16,7 +16,7 @@ namespace Mosaik.Discovery.Driver;
 /// <summary>Discovers peers and announces this node through multicast DNS (docs/protocol/discovery.md#on-the-local-network).</summary>
 /// <remarks>
 /// mDNS announcements are unauthenticated, so they serve only as address hints. This node contacts a node only if its announcement carries
-/// the network marker, a short hash of the network id. Other nodes' addresses are recorded in case the application connects to them.
+/// the network marker, a short hash of the network id and its key. Other nodes' addresses are recorded in case the application connects to them.
 /// </remarks>
 internal sealed class MdnsSearch : ISubsystem, IAddressLookup
 {
@@ -34,7 +34,7 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
     private readonly ILogger _logger;
     private readonly MdnsDriver _driver;
     private readonly string _serviceInstanceName;
-    private readonly string _networkMarker;
+    private readonly string[] _networkMarkers; // this node announces the first
 
     public MdnsSearch(LocalNode node, DiscoveryDriver discovery, RandomSource random, ILogger logger, IMulticastTransport multicast)
     {
@@ -42,7 +42,7 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
         _discovery = discovery;
         _logger = logger;
         _serviceInstanceName = Base32.Encode(node.Id.AsSpan());
-        _networkMarker = Convert.ToHexStringLower(node.NetworkId.Derive("mosaik.mdns.v1").AsSpan()[..MarkerBytes]);
+        _networkMarkers = [.. node.RecordIds.Select(static id => Convert.ToHexStringLower(id.Derive("mosaik.mdns.v1").AsSpan()[..MarkerBytes]))];
         var options = new MdnsOptions
         {
             Service = Service,
@@ -102,7 +102,7 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
     {
         var address = _node.Address;
         // An observer (a read-only node) omits the marker, so that peers do not contact it.
-        ImmutableArray<string> txtStrings = _discovery.Options.IsObserver ? [] : [$"{NetworkTxtKey}={_networkMarker}"];
+        ImmutableArray<string> txtStrings = _discovery.Options.IsObserver ? [] : [$"{NetworkTxtKey}={_networkMarkers[0]}"];
         if (address.Addresses.OfType<TransportAddress.Relay>().FirstOrDefault() is { } relay)
             txtStrings = txtStrings.Add($"{RelayTxtKey}={relay.Url}");
         return new MdnsAnnouncement(_serviceInstanceName, [.. address.EndPoints], txtStrings);
@@ -121,8 +121,10 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
                 completion.TrySetResult();
         }
 
-        // A node without gossip neighbors contacts the peer after every announcement, because earlier attempts may have failed.
-        if (announcement.TxtStrings.FindValue(NetworkTxtKey) == _networkMarker && (isNewOrMoved || _discovery.IsIsolated))
+        // A node without gossip neighbors contacts the peer after every announcement, because earlier attempts may have failed. A peer with
+        // another of the markers may not recognize this node's, so it depends on being contacted when it returns with the same address.
+        var markerIndex = Array.IndexOf(_networkMarkers, announcement.TxtStrings.FindValue(NetworkTxtKey));
+        if (markerIndex >= 0 && (isNewOrMoved || _discovery.IsIsolated || (markerIndex > 0 && !_discovery.State.SignedEntries.ContainsKey(peer))))
             _discovery.OnPeerHint(peer);
         if (isNewOrMoved)
             DiscoveryLog.MdnsPeerFound(_logger, peer, string.Join(", ", announcement.EndPoints));

@@ -27,7 +27,8 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
     private static readonly TimeSpan ConflictRetryDelay = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan MaxSleep = TimeSpan.FromSeconds(5); // the interval for checking for lost neighbors and address changes
 
-    private readonly SharedRecord _record = new(node.NetworkId);
+    private readonly SharedRecord _record = new(node.RecordIds[0]);
+    private readonly SharedRecord[] _otherRecords = [.. node.RecordIds.Skip(1).Select(static id => new SharedRecord(id))]; // only read
     private readonly DhtPollBackoff _backoff = new(discovery.Options.DhtPollInterval, options.Random.NextDouble);
 
     protected override async Task SearchAsync(DhtNode dht)
@@ -75,12 +76,16 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
         }
     }
 
-    /// <summary>Reads the record and contacts the nodes in it. Returns the entries, and whether any peer is new or has a new address.</summary>
+    /// <summary>Reads the records and contacts their nodes. Returns the entries of its own record, and whether any peer is new or has a new address.</summary>
     private async ValueTask<(IReadOnlyList<RecordEntry> Entries, bool HasFound)> PollAsync(DhtNode dht)
     {
-        var item = await dht.GetMostRecentAsync(_record.Key.PeerId.ToByteArray(), ShutdownToken).ConfigureAwait(false);
-        var entries = item is null ? [] : _record.Read(item.Value.Span) ?? [];
-        return (entries, ContactPeers(entries));
+        var results = await Task.WhenAll(_otherRecords.Prepend(_record).Select(async record =>
+        {
+            var item = await dht.GetMostRecentAsync(record.Key.PeerId.ToByteArray(), ShutdownToken).ConfigureAwait(false);
+            return item is null ? [] : record.Read(item.Value.Span) ?? [];
+        })).ConfigureAwait(false);
+        var hasFoundPeer = ContactPeers(results[0]);
+        return (results[0], ContactPeers(results.Skip(1).SelectMany(static entries => entries), isInOtherRecord: true) || hasFoundPeer);
     }
 
     /// <summary>Adds this node to the record with compare-and-swap, rereading the record after each conflict.</summary>
@@ -108,7 +113,7 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
             var mergedEntries = _record.Add(otherEntries, CreateLocalEntry, addresses.Length, Options.Random, out var evictedEntries);
             ContactPeers(evictedEntries); // these nodes can no longer be found through the record
 
-            // Every node that knows the network name can derive the signing key.
+            // Every node that knows the network name and its key can derive the signing key.
             var item = MutableItem.Sign(_record.Key.ExportSeed(), _record.Write(mergedEntries), sequence);
             var result = await dht.PutAsync(item, storedItem?.Sequence, ShutdownToken).ConfigureAwait(false);
             DiscoveryLog.PublishedInDht(Logger, mergedEntries.Count, result);
@@ -120,11 +125,11 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
         return false;
     }
 
-    private bool ContactPeers(IEnumerable<RecordEntry> entries)
+    private bool ContactPeers(IEnumerable<RecordEntry> entries, bool isInOtherRecord = false)
     {
         var hasNewPeer = false;
         foreach (var entry in entries)
-            hasNewPeer |= ContactPeer(new EndpointAddress(entry.Peer, entry.Addresses));
+            hasNewPeer |= ContactPeer(new EndpointAddress(entry.Peer, entry.Addresses), isInOtherRecord);
         return hasNewPeer;
     }
 }

@@ -57,6 +57,16 @@ internal sealed class NetworkKey
     public static byte[] CreateBinding(ReadOnlySpan<byte> keyingMaterial, PeerId client, PeerId server) =>
         [.. keyingMaterial, .. client.AsSpan(), .. server.AsSpan()];
 
+    /// <summary>
+    /// Returns the ids from which a network's DHT and mDNS records are derived (docs/protocol/discovery.md#records-of-a-network-with-a-key).
+    /// A node publishes under the first id, and reads under all. Nodes of release 0.3 publish under the network's own id, which comes last.
+    /// </summary>
+    public static NetworkId[] GetRecordIds(NetworkId network, NetworkKey? key) =>
+    [
+        .. (key?._keys ?? []).Select(secret => NetworkId.FromRaw(HMACSHA256.HashData(secret, (byte[])[.. "mosaik.net/records/1"u8, .. network.AsSpan()]))).Distinct(),
+        network,
+    ];
+
     public byte[] CreateOffer(ReadOnlySpan<byte> binding)
     {
         var offer = new byte[OfferLength];

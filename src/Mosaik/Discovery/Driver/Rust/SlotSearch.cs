@@ -13,7 +13,7 @@ namespace Mosaik.Discovery.Driver.Rust;
 /// <summary>
 /// DHT discovery that is compatible with Rust <c>mosaik</c>. The network has 16 DHT records, called slots, that each hold one node's
 /// address (<see cref="SlotRecord"/>). This class contacts the listed nodes, and writes this node's address to a slot that is empty or
-/// lists an unresponsive node. Every node can write every slot, because the slots' signing keys are derived from the network id.
+/// lists an unresponsive node. Every node can write every slot, because the slots' signing keys are derived from the network id and its key.
 /// </summary>
 internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
     : DhtSearch(node, discovery, options, logger)
@@ -25,7 +25,8 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
     /// <summary>The delay before a written slot is read back, to check that a concurrent writer has not overwritten it.</summary>
     private static readonly TimeSpan VerifyDelay = TimeSpan.FromSeconds(5);
 
-    private readonly SlotRecord[] _slots = SlotRecord.CreateAll(node.NetworkId);
+    private readonly SlotRecord[] _slots = SlotRecord.CreateAll(node.RecordIds[0]);
+    private readonly SlotRecord[] _otherSlots = [.. node.RecordIds.Skip(1).SelectMany(SlotRecord.CreateAll)]; // only read
     private readonly DhtPollBackoff _backoff = new(discovery.Options.DhtPollInterval, options.Random.NextDouble);
     private Publication? _lastPublication;
 
@@ -57,7 +58,8 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
     /// </returns>
     private async ValueTask<(List<SlotState> Claimable, bool IsPublished, bool HasFound)> ScanAsync(DhtNode dht)
     {
-        var slots = await Task.WhenAll(_slots.Select(s => ReadAsync(dht, s).AsTask())).ConfigureAwait(false);
+        var allSlots = await Task.WhenAll(_slots.Concat(_otherSlots).Select(s => ReadAsync(dht, s).AsTask())).ConfigureAwait(false);
+        var slots = allSlots[.._slots.Length];
         if (_lastPublication is { } written && Array.Exists(slots, s => s?.Slot == written.Slot && s.Item?.Sequence > written.Sequence))
             _lastPublication = null; // another node has overwritten this node's slot
         if (slots.FirstOrDefault(s => s?.ListedAddress?.Id == Node.Id) is { } localSlot)
@@ -67,11 +69,11 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
             var isCurrent = currentBytes.AsSpan().SequenceEqual(listedBytes.Span);
             if (!isCurrent)
                 _lastPublication = null;
-            await ContactAllAsync(slots).ConfigureAwait(false);
+            await ContactAllAsync(allSlots).ConfigureAwait(false);
             return (Claimable: isCurrent ? [] : [localSlot], IsPublished: isCurrent, HasFound: false);
         }
 
-        var livePeers = await ContactAllAsync(slots).ConfigureAwait(false);
+        var livePeers = await ContactAllAsync(allSlots).ConfigureAwait(false);
         var claimableSlots = slots.OfType<SlotState>().Where(s => s.ListedAddress is null || !livePeers.Contains(s.ListedAddress.Id)).ToList();
         return (claimableSlots, IsPublished: false, HasFound: livePeers.Count > 0);
     }

@@ -10,7 +10,7 @@ namespace Mosaik.Discovery.Protocol.Bootstrap;
 /// record with one node's addresses and its number of peers. The entry's name is <c>PEER-ID.ZONE</c>, where ZONE is the public signing key.
 /// </summary>
 /// <remarks>
-/// Anyone who knows the network name can sign the record. A writer replaces its own entry and copies the others with a reduced TTL. If the
+/// Anyone who knows the name and key of the network can sign the record. A writer replaces its own entry and copies the others with a reduced TTL. If the
 /// record is full, the node with the fewest peers is evicted.
 /// </remarks>
 internal sealed class SharedRecord
@@ -37,7 +37,7 @@ internal sealed class SharedRecord
         _zone = ZBase32.Encode(Key.PeerId.AsSpan());
     }
 
-    /// <summary>The signing key, derived from the network id.</summary>
+    /// <summary>The signing key, derived from the record's id.</summary>
     public SecretKey Key { get; }
 
     /// <summary>Whether the record has no space for another entry, even an entry with only one address.</summary>
