@@ -276,6 +276,7 @@ public sealed partial class Network
         var context = new GroupsContext(Discovery, CreateLogger("Groups"))
         {
             Options = _options.Groups,
+            IsFormatChosen = _options.IsFormatChosen,
             DefaultFormat = _options.Format,
             QuotaPort = new NodeBudget(
                 QuotaSetting.Parse(_options.MemoryQuota),

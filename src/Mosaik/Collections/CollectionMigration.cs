@@ -34,11 +34,14 @@ public sealed class CollectionMigration
 
     internal Type ItemType { get; }
 
+    /// <summary>The type arguments of the source.</summary>
+    internal Type[] SourceTypes { get; private init; } = [];
+
     /// <summary>
     /// Opens the source collection. The options argument comes from the .NET host's configuration, and is null without a host. The Boolean
     /// argument selects a writer (true) or a reader.
     /// </summary>
-    internal Func<NetworkCollections, CollectionOptions?, bool, CollectionReader> OpenSource { get; private init; } = null!; // set by Create
+    internal Func<NetworkCollections, CollectionOptions?, bool, GroupId, CollectionReader> OpenSource { get; private init; } = null!; // set by Create
 
     /// <summary>
     /// Converts the source's items. Returns an <see cref="IEnumerable{T}"/> of pairs, each with an item of type <see cref="ItemType"/> and
@@ -106,7 +109,8 @@ public sealed class CollectionMigration
         where TWriter : TReader
         where TReader : CollectionReader => new(source.StoreId, typeof(TItem))
         {
-            OpenSource = (collections, hostOptions, isWriter) => source.Open(collections, isWriter, definitionOptions =>
+            SourceTypes = typeof(TReader).GenericTypeArguments,
+            OpenSource = (collections, hostOptions, isWriter, target) => source.Open(collections, isWriter, definitionOptions =>
             {
                 var options = definitionOptions ?? hostOptions ?? new CollectionOptions();
                 return (configure?.Invoke(options) ?? options) with
@@ -114,6 +118,7 @@ public sealed class CollectionMigration
                     AffectsReadiness = false,
                     AllowsEarlyReads = true,
                     KeepsSettings = true,
+                    MigrationTargetId = target,
                     AllowEmptyStart = false, // the migration must not copy from a newly created, empty source
                     ConflictFix = SourceMismatchHint,
                 };

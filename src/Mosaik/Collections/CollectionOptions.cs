@@ -45,7 +45,8 @@ public sealed record CollectionOptions : ReplicationOptions
     /// <summary>
     /// The serialization format of values. If null (the default), <see cref="NetworkOptions.Format"/> applies, except that a table uses JSON
     /// in place of postcard, the built-in binary format. Keys, priorities and the elements of a set always use postcard. The format's name is
-    /// part of the collection's identity, so existing data cannot be opened with another format. If null, a reader adopts its writers' postcard or JSON.
+    /// part of the collection's identity, so existing data cannot be opened with another format. If the node sets no format
+    /// either, the collection takes the postcard or JSON of its existing data. A reader also does so on a node with a format.
     /// </summary>
     [AffectsGroupId]
     public DatumFormat? Format { get; init; }
@@ -99,6 +100,9 @@ public sealed record CollectionOptions : ReplicationOptions
 
     /// <summary>Whether a reader must not adopt its writers' settings, as the source of a migration, whose target may have the same name.</summary>
     internal bool KeepsSettings { get; init; }
+
+    /// <summary>For the source of a migration, the id of the target without its safety mode. The source must not adopt the target's format.</summary>
+    internal GroupId? MigrationTargetId { get; init; }
 
     /// <summary>Whether local reads are allowed before the collection has come online, even if the node's policy rejects such reads.</summary>
     internal bool AllowsEarlyReads { get; init; }

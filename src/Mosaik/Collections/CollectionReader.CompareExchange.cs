@@ -42,19 +42,20 @@ public abstract partial class CollectionReader
         Func<byte[]?, byte[]?, byte[]> encode,
         CancellationToken cancellationToken)
     {
+        var codec = GetValueCodec<TValue>();
         CompareExchangeState<TValue>? exchange = null;
         return RetryAsync(firstAttempt: AttemptAsync(EncodeFirstAttempt));
 
         // The state is created in this callback, so that Encode wraps the exception if a value cannot be serialized.
         byte[] EncodeFirstAttempt(TArguments _)
         {
-            exchange = new CompareExchangeState<TValue>(GetValueCodec<TValue>(), expected, replacement, MaxCommandBytes);
+            exchange = new CompareExchangeState<TValue>(codec, expected, replacement, MaxCommandBytes);
             exchange.TryExpectStoredBytes(readStoredBytes());
             return encode(exchange.ExpectedBytes, exchange.ReplacementBytes);
         }
 
         ValueTask<ReplyAt<bool>> AttemptAsync(Func<TArguments, byte[]> encodeAttempt) =>
-            ExecuteWithReplyAsync(Encode(encodeAttempt, arguments), arguments, cancellationToken);
+            ExecuteWithReplyAsync(Encode(encodeAttempt, arguments), codec.Format, arguments, cancellationToken);
 
         // Replicas compare bytes, so an attempt can fail although the values are equal: the local replica may have been stale, or another
         // application version may have changed only properties that are unknown here. After a failed attempt, the local replica has applied

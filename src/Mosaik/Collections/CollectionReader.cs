@@ -157,8 +157,9 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         NodeWork.Block(() => DisposeAsync().AsTask());
     }
 
-    /// <summary>Returns the value codec, or null for a reader, whose codec changes if it adopts its writers' format.</summary>
-    private protected ValueCodec<T>? GetFixedValueCodec<T>() => Instance.FollowsWriters ? null : GetValueCodec<T>();
+    /// <summary>Returns the value codec, or null while the collection may still adopt another format.</summary>
+    private protected ValueCodec<T>? GetFixedValueCodec<T>() =>
+        Instance is { FollowsWriters: false, Group.Options.FormatSwitch: null or { IsFinal: true } } ? GetValueCodec<T>() : null;
 
     /// <summary>Returns the value codec. Do not call it for a set, which has only keys.</summary>
     private protected ValueCodec<T> GetValueCodec<T>() => (ValueCodec<T>)View.Codec!; // a handle has the same value type as its instance
@@ -201,42 +202,43 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// <summary>Encodes and submits a write before returning. The task completes when the write is committed.</summary>
     private protected ValueTask<Revision> SubmitAsync<TArguments>(
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken) =>
-        ExecuteAsync(Encode(encode, arguments), arguments, cancellationToken);
+        ExecuteAsync(Encode(encode, arguments), format: null, arguments, cancellationToken);
 
     private protected ValueTask<Revision> SubmitAsync<TArguments, TValue>(
         Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
-        ExecuteAsync(Encode(encode, codec, arguments), arguments, cancellationToken);
+        ExecuteAsync(Encode(encode, codec, arguments), codec.Format, arguments, cancellationToken);
 
     /// <summary>Submits a write that <paramref name="encode"/> places in a log entry's buffer, so that the leader need not copy it.</summary>
     private protected ValueTask<Revision> SubmitAsLogEntryAsync<TArguments, TValue>(
         Func<TArguments, ValueCodec<TValue>, ReadOnlyMemory<byte>> encode, ValueCodec<TValue> codec, TArguments arguments,
         CancellationToken cancellationToken) =>
-        ExecuteAsync(EncodeAndValidate(encode, codec, arguments), arguments, cancellationToken);
+        ExecuteAsync(EncodeAndValidate(encode, codec, arguments), codec.Format, arguments, cancellationToken);
 
     /// <summary>
     /// Submits a conditional write and returns whether it took effect. <paramref name="rebuild"/> supplies the command for each retry, so
     /// that the caller can replace a write that is no longer wanted.
     /// </summary>
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments>(
-        Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null) =>
-        GetReplyAsync(ExecuteWithReplyAsync(Encode(encode, arguments), arguments, cancellationToken, rebuild));
+        Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken, DatumFormat? format = null,
+        Func<ReadOnlyMemory<byte>[]>? rebuild = null) =>
+        GetReplyAsync(ExecuteWithReplyAsync(Encode(encode, arguments), format, arguments, cancellationToken, rebuild));
 
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments, TValue>(
         Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
-        GetReplyAsync(ExecuteWithReplyAsync(Encode(encode, codec, arguments), arguments, cancellationToken));
+        GetReplyAsync(ExecuteWithReplyAsync(Encode(encode, codec, arguments), codec.Format, arguments, cancellationToken));
 
     /// <summary>Submits a batch as one write. An empty batch is not submitted.</summary>
     private protected ValueTask<Revision> SubmitManyAsync<T>(
-        Func<IReadOnlyList<T>, byte[]> encode, IEnumerable<T> items, CancellationToken cancellationToken)
+        Func<IReadOnlyList<T>, byte[]> encode, IEnumerable<T> items, CancellationToken cancellationToken, DatumFormat? format = null)
     {
         ArgumentNullException.ThrowIfNull(items);
         IReadOnlyList<T> list = [.. items];
-        return list.Count == 0 ? new ValueTask<Revision>(LocalRevision) : ExecuteAsync(Encode(encode, list), list, cancellationToken, list.Count);
+        return list.Count == 0 ? new ValueTask<Revision>(LocalRevision) : ExecuteAsync(Encode(encode, list), format, list, cancellationToken, list.Count);
     }
 
     private protected ValueTask<Revision> SubmitManyAsync<T, TValue>(
         Func<IReadOnlyList<T>, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> codec, IEnumerable<T> items, CancellationToken cancellationToken) =>
-        SubmitManyAsync(list => encode(list, codec), items, cancellationToken);
+        SubmitManyAsync(list => encode(list, codec), items, cancellationToken, codec.Format);
 
     private protected IAsyncEnumerable<T> WatchUpdatesAsync<T>(Func<CollectionState?, CollectionState, T> createUpdate, CancellationToken cancellationToken)
     {
@@ -367,14 +369,15 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<Revision> ExecuteAsync<TArguments>(
-        ReadOnlyMemory<byte> command, TArguments arguments, CancellationToken cancellationToken, int itemCount = 1)
+        ReadOnlyMemory<byte> command, DatumFormat? format, TArguments arguments, CancellationToken cancellationToken, int itemCount = 1)
     {
         var reservation = ReserveQuota(command, itemCount);
         try
         {
+            var retry = WriteRetry with { Format = format };
             var write = Instance.IsMigrating
-                ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, WriteRetry, cancellationToken)
-                : Instance.Group.ExecuteEncodedAsync([], command, WriteRetry, cancellationToken);
+                ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, retry, cancellationToken)
+                : Instance.Group.ExecuteEncodedAsync([], command, retry, cancellationToken);
             var index = await write.ConfigureAwait(false);
             CallerWrites.OnWritten();
             return new Revision(index.Value);
@@ -391,12 +394,12 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ReplyAt<bool>> ExecuteWithReplyAsync<TArguments>(
-        ReadOnlyMemory<byte> command, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null)
+        ReadOnlyMemory<byte> command, DatumFormat? format, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null)
     {
         var reservation = ReserveQuota(command, itemCount: 1);
         try
         {
-            var retry = WriteRetry with { Rebuild = rebuild };
+            var retry = WriteRetry with { Format = format, Rebuild = rebuild };
             var write = Instance.IsMigrating
                 ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, retry, cancellationToken)
                 : Instance.Group.ExecuteEncodedWithReplyAsync([], command, retry, cancellationToken);

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
 using Mosaik.Networking;
@@ -11,7 +12,7 @@ public sealed partial class Map<TKey, TValue>
 {
     private const int MaxConcurrentRemovals = 4096;
 
-    private readonly KeyUpdateBatcher<TKey> _updateBatcher;
+    private readonly KeyUpdateBatcher<TKey, TValue> _updateBatcher;
 
     /// <summary>
     /// Atomically computes a key's new value from its current value. If another write changes the key first, the update
@@ -47,9 +48,10 @@ public sealed partial class Map<TKey, TValue>
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(update);
 
-        byte[]? Transform(byte[]? oldBytes) => EncodeValue(key, update(DecodeOrDefault(key, oldBytes))!, oldBytes); // null becomes a removal
-        var newValue = await _updateBatcher.UpdateAsync(key, Transform, cancellationToken).ConfigureAwait(false);
-        return DecodeOrDefault(key, newValue)!; // null only if the callback returned null
+        byte[]? Transform(ValueCodec<TValue> codec, byte[]? oldBytes) =>
+            EncodeValue(codec, key, update(DecodeOrDefault(codec, key, oldBytes))!, oldBytes); // null becomes a removal
+        var (usedCodec, newValue) = await _updateBatcher.UpdateAsync(key, Transform, cancellationToken).ConfigureAwait(false);
+        return DecodeOrDefault(usedCodec, key, newValue)!; // null only if the callback returned null
     }
 
     /// <summary>
@@ -117,7 +119,7 @@ public sealed partial class Map<TKey, TValue>
             && await TryCompareExchangeAsync(entry.Key, expected, default, cancellationToken).ConfigureAwait(false);
     }
 
-    private TValue? DecodeOrDefault(TKey key, byte[]? bytes) => bytes is null ? default : Codec.Decode(bytes, key);
+    private static TValue? DecodeOrDefault(ValueCodec<TValue> codec, TKey key, byte[]? bytes) => bytes is null ? default : codec.Decode(bytes, key);
 
     private async ValueTask<TValue> AddIfAbsentAsync(TKey key, TValue newValue, CancellationToken cancellationToken)
     {
@@ -134,14 +136,14 @@ public sealed partial class Map<TKey, TValue>
         return newValue;
     }
 
-    private byte[]? EncodeValue(TKey key, TValue value, byte[]? oldBytes)
+    private byte[]? EncodeValue(ValueCodec<TValue> codec, TKey key, TValue value, byte[]? oldBytes)
     {
         if (value is null && !typeof(TValue).IsValueType)
             return null;
         try
         {
-            var bytes = Codec.Encode(value, MaxCommandBytes);
-            return oldBytes is null ? bytes : Codec.PreserveUnknownMembers(oldBytes, bytes);
+            var bytes = codec.Encode(value, MaxCommandBytes);
+            return oldBytes is null ? bytes : codec.PreserveUnknownMembers(oldBytes, bytes);
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
@@ -154,12 +156,12 @@ public sealed partial class Map<TKey, TValue>
 
     // The compare-and-swap that _updateBatcher uses. A lost command is normally resent. If one of its updates was canceled in the
     // meantime, shouldCancelResend returns true, and a no-op (the removal of no keys) is sent instead.
-    private ValueTask<bool> CompareExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement, Func<bool>? shouldCancelResend)
+    private ValueTask<bool> CompareExchangeEncodedAsync(ValueCodec<TValue> codec, TKey key, byte[]? expected, byte[]? replacement, Func<bool>? shouldCancelResend)
     {
         byte[] command = [];
-        byte[] EncodeFirstAttempt(TKey k) => command = MapCommands<TKey, TValue>.EncodeCompareExchange(k, expected, replacement, Codec);
+        byte[] EncodeFirstAttempt(TKey k) => command = MapCommands<TKey, TValue>.EncodeCompareExchange(k, expected, replacement, codec);
         return SubmitConditionalAsync(
-            EncodeFirstAttempt, key, CancellationToken.None,
+            EncodeFirstAttempt, key, CancellationToken.None, codec.Format,
             rebuild: shouldCancelResend is null ? null : () => [shouldCancelResend() ? MapCommands<TKey, TValue>.EncodeRemoveMany([]) : command]);
     }
 }

@@ -20,7 +20,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     where TKey : notnull
 {
     internal Map(CollectionHandleContext handle)
-        : base(handle) => _updateBatcher = new KeyUpdateBatcher<TKey>(handle.Collections.Context, FindEncodedValue, CompareExchangeEncodedAsync);
+        : base(handle) => _updateBatcher = new(handle.Collections.Context, () => Codec, FindEncodedValue, CompareExchangeEncodedAsync);
 
     /// <summary>
     /// Sets the value of a key. The task completes when the write is committed and visible on this node.

@@ -17,10 +17,12 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     where TKey : notnull
 {
     internal MapReader(CollectionHandleContext handle)
-        : base(handle) => Codec = GetFixedValueCodec<TValue>();
+        : base(handle)
+    {
+    }
 
     [AllowNull]
-    private protected ValueCodec<TValue> Codec { get => field ?? GetValueCodec<TValue>(); private init; }
+    private protected ValueCodec<TValue> Codec => (field ??= GetFixedValueCodec<TValue>()) ?? GetValueCodec<TValue>();
 
     /// <inheritdoc/>
     public IEnumerable<TKey> Keys => Snapshot().Keys;

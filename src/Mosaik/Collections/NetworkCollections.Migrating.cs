@@ -58,7 +58,7 @@ public sealed partial class NetworkCollections
         OptionCheck.Require(
             migration.ItemType == plan.ItemType, nameof(options.Migration),
             $"returns items of type {migration.ItemType.GetDisplayName()}, but the collection {store:N} needs {plan.ItemType.GetDisplayName()}");
-        var source = migration.OpenSource(this, options, isWriter);
+        var source = migration.OpenSource(this, options, isWriter, (GroupId)target);
         if (source.View.Identity != target)
             return source;
         DisposeInBackground(source);

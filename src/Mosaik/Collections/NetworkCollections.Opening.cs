@@ -163,23 +163,24 @@ public sealed partial class NetworkCollections
     {
         ValidateKeyType<TKey>(nameof(TKey));
         WarnOfDateTimeKey<TKey>(store);
-        var valueCodec = CreateValueCodec<TKey, TValue>(store, options?.Format);
+        Type[] types = [typeof(TKey), typeof(TValue)];
+        var (valueCodec, formats) = ChooseCodec(CollectionKind.Map, store, options, types, CreateValueCodec<TKey, TValue>);
         return Open(
             CollectionKind.Map, store, options, isWriter,
             createCore: () => new MapCore(CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer),
-            types: [typeof(TKey), typeof(TValue)], valueCodec, keyParts: [DescribeKeyType<TKey>("key")],
+            types, valueCodec, keyParts: [DescribeKeyType<TKey>("key")],
             MigrationPlan.Create<KeyValuePair<TKey, TValue>>(
                 entry => MapCommands<TKey, TValue>.EncodeSet(entry, valueCodec), MapCommands<TKey, TValue>.EncodeClear),
-            reopen: adopted => OpenMap<TKey, TValue>(store, adopted, isWriter));
+            reopen: adopted => OpenMap<TKey, TValue>(store, adopted, isWriter), formats: formats);
     }
 
     private Driver.CollectionHandleContext OpenVec<T>(StoreId store, CollectionOptions? options, bool isWriter)
     {
-        var valueCodec = CreateValueCodec<T>(store, options?.Format);
+        var (valueCodec, formats) = ChooseCodec(CollectionKind.Vec, store, options, [typeof(T)], CreateValueCodec<T>);
         return Open(
             CollectionKind.Vec, store, options, isWriter, static () => new VecCore(), [typeof(T)], valueCodec, keyParts: [],
             MigrationPlan.Create<T>(element => VecCommands<T>.EncodePushBack(element, valueCodec), VecCommands<T>.EncodeClear),
-            reopen: adopted => OpenVec<T>(store, adopted, isWriter));
+            reopen: adopted => OpenVec<T>(store, adopted, isWriter), formats: formats);
     }
 
     private Driver.CollectionHandleContext OpenSet<T>(StoreId store, CollectionOptions? options, bool isWriter)
@@ -198,20 +199,20 @@ public sealed partial class NetworkCollections
 
     private Driver.CollectionHandleContext OpenRegister<T>(CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter)
     {
-        var valueCodec = CreateValueCodec<T>(store, options?.Format);
+        var (valueCodec, formats) = ChooseCodec(kind, store, options, [typeof(T)], CreateValueCodec<T>);
         return Open(
             kind, store, options, isWriter, () => new RegisterCore(valueCodec.ComparisonNormalizer), [typeof(T)], valueCodec, keyParts: [],
             MigrationPlan.Create<T>(value => RegisterCommands<T>.EncodeWrite(value, valueCodec), RegisterCommands<T>.EncodeClear),
-            reopen: adopted => OpenRegister<T>(kind, store, adopted, isWriter));
+            reopen: adopted => OpenRegister<T>(kind, store, adopted, isWriter), formats: formats);
     }
 
     private Driver.CollectionHandleContext OpenOnce<T>(StoreId store, CollectionOptions? options, bool isWriter)
     {
-        var valueCodec = CreateValueCodec<T>(store, options?.Format);
+        var (valueCodec, formats) = ChooseCodec(CollectionKind.Once, store, options, [typeof(T)], CreateValueCodec<T>);
         return Open(
             CollectionKind.Once, store, options, isWriter, static () => new OnceCore(), [typeof(T)], valueCodec, keyParts: [],
             MigrationPlan.Create<T>(value => OnceCommands<T>.EncodeWrite(value, valueCodec), encodeClear: null),
-            reopen: adopted => OpenOnce<T>(store, adopted, isWriter));
+            reopen: adopted => OpenOnce<T>(store, adopted, isWriter), formats: formats);
     }
 
     private Driver.CollectionHandleContext OpenPriorityQueue<TPriority, TKey, TValue>(
@@ -222,14 +223,16 @@ public sealed partial class NetworkCollections
         ValidateKeyType<TKey>(nameof(TKey));
         WarnOfDateTimeKey<TKey>(store);
         var priorityOrdering = CreatePriorityOrdering<TPriority, TKey>(store, options?.PriorityOrder ?? PriorityOrder.Unspecified);
-        var valueCodec = CreateValueCodec<TKey, TValue>(store, options?.Format);
+        var kind = CollectionKind.PriorityQueue with { Capacity = capacity };
+        Type[] types = [typeof(TPriority), typeof(TKey), typeof(TValue)];
+        var (valueCodec, formats) = ChooseCodec(kind, store, options, types, CreateValueCodec<TKey, TValue>);
         return Open(
-            CollectionKind.PriorityQueue with { Capacity = capacity }, store, options, isWriter,
+            kind, store, options, isWriter,
             () => new QueueCore(priorityOrdering, CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer, capacity),
-            [typeof(TPriority), typeof(TKey), typeof(TValue)], valueCodec, [DescribeKeyType<TPriority>("priority"), DescribeKeyType<TKey>("key")],
+            types, valueCodec, [DescribeKeyType<TPriority>("priority"), DescribeKeyType<TKey>("key")],
             MigrationPlan.Create<PriorityEntry<TPriority, TKey, TValue>>(
                 entry => QueueCommands<TPriority, TKey, TValue>.EncodeSet(entry, valueCodec), QueueCommands<TPriority, TKey, TValue>.EncodeClear),
-            reopen: adopted => OpenPriorityQueue<TPriority, TKey, TValue>(store, capacity, adopted, isWriter));
+            reopen: adopted => OpenPriorityQueue<TPriority, TKey, TValue>(store, capacity, adopted, isWriter), formats: formats);
     }
 
     private static (string, LayoutUse, PostcardConverter) DescribeKeyType<T>(string role) => (role, LayoutUse.Key, CanonicalCodec<T>.Instance.Converter);

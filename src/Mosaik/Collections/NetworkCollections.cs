@@ -107,10 +107,12 @@ public sealed partial class NetworkCollections
     /// <param name="migrationPlan">Turns the items of an older collection into commands, if the options request a migration.</param>
     /// <param name="createMachine">Creates the state machine of a data type that has its own, such as a table.</param>
     /// <param name="reopen">Opens the same kind of reader with other options, so that a reader can adopt its writers' settings.</param>
+    /// <param name="formats">Changes the format of the values; null if it is fixed.</param>
     private CollectionHandleContext Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types,
         ValueCodec? valueCodec, (string Role, LayoutUse Use, PostcardConverter Converter)[] keyParts, MigrationPlan migrationPlan,
-        Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null, Func<CollectionOptions, CollectionHandleContext>? reopen = null)
+        Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null, Func<CollectionOptions, CollectionHandleContext>? reopen = null,
+        CollectionFormatSwitch? formats = null)
     {
         // Resolve the options and the collection's identity.
         options ??= new CollectionOptions();
@@ -155,20 +157,24 @@ public sealed partial class NetworkCollections
         {
             var id = GroupIdentity.WithSafety(idWithoutSafety, options.Safety);
             var signature = kind.ComputeSignature(store, typeNames); // the state machine's contribution to the group id
-            PostcardConverter? GetConverter(int part) => part < keyParts.Length ? keyParts[part].Converter : valueCodec?.Converter;
             var instance = new CollectionInstance(definition, options)
             {
                 Services = Services,
                 Adoption = adoption,
-                CreateCore = createCore,
                 RejectsEarlyReads = !_context.Policy.AllowsEarlyReads && !options.AllowsEarlyReads,
-                Renderer = new(() => new ItemRenderer([.. typeNames.Select((name, part) => (kind.Roles[part], name, GetConverter(part)))])),
+                Renderer = CreateRenderer(typeNames, valueCodec),
                 Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
             };
             instance.View = new CollectionView(instance, store)
             {
                 Codec = valueCodec,
                 MigrationGate = migrationHandles is null ? null : new MigrationGate(store, _context), // delays calls during the migration
+            };
+            instance.CreateCore = createCore is null ? null : () =>
+            {
+                var core = createCore();
+                core.ValueNormalizer = instance.View.Codec?.ComparisonNormalizer;
+                return core;
             };
             instance.Merger = new Merger(instance, _context, _logger);
             instance.ReadBarrier = new ReadBarrier(instance, _context);
@@ -177,8 +183,22 @@ public sealed partial class NetworkCollections
             // Create the state machine (from createMachine, or else from createCore), and join the group.
             instance.CustomStateMachine = createMachine?.Invoke(instance, signature);
             IStateMachine<byte[], Unit, Unit, bool>? machine = instance.CustomStateMachine;
-            machine ??= CreateMachine(instance, createCore!, signature, kind.ComputeSyncSignature(typeNames), kind.Capacity); // createCore is set
-            var joinOptions = groupOptions with { Layouts = CreateLayouts(keyParts, valueCodec), OwningService = instance };
+            machine ??= CreateMachine(instance, instance.CreateCore!, signature, kind.ComputeSyncSignature(typeNames), kind.Capacity, formats); // createCore is set
+            formats?.PrepareCollection = codec => (CreateLayouts(keyParts, codec), () => UseCodec(instance, codec));
+            var joinOptions = groupOptions with
+            {
+                Layouts = CreateLayouts(keyParts, valueCodec),
+                OwningService = instance,
+                FormatSwitch = formats,
+                RunConversionSource = reopen is null || !usesQuorum ? null : () => new RunningSource(reopen(options with
+                {
+                    Safety = Safety.Available,
+                    Format = instance.View.Codec?.Format,
+                    Migration = null,
+                    AffectsReadiness = false,
+                    KeepsSettings = true,
+                })),
+            };
             instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, joinOptions);
 
             // Start the background work: warnings, merging after a network partition, and the migration.
@@ -195,6 +215,15 @@ public sealed partial class NetworkCollections
             return instance;
         }
 
+        Lazy<ItemRenderer> CreateRenderer(string[] names, ValueCodec? codec) =>
+            new(() => new([.. names.Select((name, part) => (kind.Roles[part], name, part < keyParts.Length ? keyParts[part].Converter : codec?.Converter))]));
+
+        void UseCodec(CollectionInstance instance, ValueCodec codec)
+        {
+            var names = GetTypeNames(types, codec.Format);
+            (instance.Definition, instance.Renderer, instance.View.Codec) = (definition with { WireNames = names }, CreateRenderer(names, codec), codec);
+        }
+
         void AttachToExistingInstance(CollectionInstance instance)
         {
             if (isWriter && instance.Group.Options is { IsReader: true } readerOptions) // the node's policy has only admitted a reader
@@ -204,7 +233,7 @@ public sealed partial class NetworkCollections
                 $"must be set on the first handle of {store:N} that this node opens");
             if (migrationHandles is not null && instance.Migrator?.TryUpgradeToWriter(migrationHandles) is true)
                 migrationHandles = null;
-            if (options.Sync != instance.Options.Sync || !Equals(valueCodec?.Format, instance.View.Codec?.Format))
+            if (options.Sync != instance.Options.Sync || (formats is null && !Equals(valueCodec?.Format, instance.View.Codec?.Format)))
                 CollectionsLog.ReopenedWithDifferentOptions(_logger, store);
             if (instance.Adoption?.IsEquivalentTo(adoption) == false)
                 instance.Adoption = null; // this handle needs the settings as they are
@@ -230,7 +259,7 @@ public sealed partial class NetworkCollections
     }
 
     private CollectionMachine CreateMachine(
-        CollectionInstance instance, Func<CollectionCore> createCore, UniqueId signature, UniqueId syncSignature, ulong? capacity)
+        CollectionInstance instance, Func<CollectionCore> createCore, UniqueId signature, UniqueId syncSignature, ulong? capacity, CollectionFormatSwitch? formats)
     {
         const int MaxRequestAgeInTtls = 10; // a lagging member's snapshot request is ignored once it is this many times SnapshotTtl old
         var options = instance.Options.Sync;
@@ -243,6 +272,8 @@ public sealed partial class NetworkCollections
             Publish = instance.View.Publish,
             Observer = instance.Metrics,
         };
+
+        formats?.Core = replica.Core;
 
         // Nodes that run Rust mosaik cannot join a bounded priority queue, because they would evict a different entry when it is full.
         var isBounded = capacity is not (null or ulong.MaxValue);

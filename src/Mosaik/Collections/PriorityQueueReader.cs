@@ -20,10 +20,10 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     where TKey : notnull
 {
     internal PriorityQueueReader(CollectionHandleContext handle, ulong capacity)
-        : base(handle) => (Capacity, Codec) = (capacity, GetFixedValueCodec<TValue>());
+        : base(handle) => Capacity = capacity;
 
     [AllowNull]
-    private protected ValueCodec<TValue> Codec { get => field ?? GetValueCodec<TValue>(); private init; }
+    private protected ValueCodec<TValue> Codec => (field ??= GetFixedValueCodec<TValue>()) ?? GetValueCodec<TValue>();
 
     /// <summary>Gets the maximum number of entries. When the queue exceeds this number, the entry with the lowest priority is dropped.</summary>
     public ulong Capacity { get; }

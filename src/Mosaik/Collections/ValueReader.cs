@@ -12,10 +12,12 @@ namespace Mosaik.Collections;
 public abstract class ValueReader<T> : CollectionReader
 {
     private protected ValueReader(CollectionHandleContext handle)
-        : base(handle) => Codec = GetFixedValueCodec<T>();
+        : base(handle)
+    {
+    }
 
     [AllowNull]
-    private protected ValueCodec<T> Codec { get => field ?? GetValueCodec<T>(); private init; }
+    private protected ValueCodec<T> Codec => (field ??= GetFixedValueCodec<T>()) ?? GetValueCodec<T>();
 
     /// <summary>Gets whether this node's state contains a value.</summary>
     public bool HasValue => Count > 0;

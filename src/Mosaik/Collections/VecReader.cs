@@ -15,10 +15,12 @@ namespace Mosaik.Collections;
 public class VecReader<T> : CollectionReader, IReadOnlyList<T>
 {
     internal VecReader(CollectionHandleContext handle)
-        : base(handle) => Codec = GetFixedValueCodec<T>();
+        : base(handle)
+    {
+    }
 
     [AllowNull]
-    private protected ValueCodec<T> Codec { get => field ?? GetValueCodec<T>(); private init; }
+    private protected ValueCodec<T> Codec => (field ??= GetFixedValueCodec<T>()) ?? GetValueCodec<T>();
 
     /// <inheritdoc/>
     public T this[int index] => Snapshot()[index];

@@ -50,7 +50,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
 
     /// <summary>
     /// Gets the id of the group, which is derived from its configuration. The id can change before the group is first online: if the group
-    /// already exists with a different voter count, this node joins the existing group.
+    /// already exists with a different voter count, or in another format than the default, this node joins the existing group.
     /// </summary>
     public GroupId Id => _driver.GroupId;
 
@@ -316,8 +316,10 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         CancellationToken cancellationToken = default)
     {
         ThrowIfDisposed();
-        var (encoded, totalBytes) = CommandEncoder.Encode(_instance.Machine.CommandCodec, commands, Options, deduplicatedCall?.Id);
+        var codecs = _instance.Machine.Codecs;
+        var (encoded, totalBytes) = CommandEncoder.Encode(codecs.Command, commands, Options, deduplicatedCall?.Id);
         var call = CreateCall(encoded, totalBytes, mode);
+        call.Format = GetCallFormat(codecs);
         if (retry.Timeout != TimeSpan.Zero)
             call.EnableRetries(retry, _groups.Context.Now, deduplicatedCall, cancellationToken);
 
@@ -371,6 +373,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         return result is { IsSuccess: true, AssignedRange: { } range } ? CallerWrites.OnWritten(range) : throw CreateOfflineException(commands, result);
     }
 
+    // A collection encodes its values itself, so the format of its commands says nothing about them.
+    private DatumFormat? GetCallFormat(MachineCodecs<TCommand, TQuery, TResult> codecs) => _instance.Machine.BuiltIn is null ? codecs.Format : null;
+
     private GroupQueryOfflineException<TQuery> CreateNotYetOnlineError(TQuery query) => new(Id, query, OfflineReason.NotYetOnline, MissingVoters);
 
     private protected GroupOfflineException<TCommand> CreateOfflineException(TCommand[] commands, in CommandCompletion result)
@@ -387,9 +392,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     {
         if (GetQueryConflictError() is { } conflict) // the leader's serialized types are incompatible
             return ValueTask.FromException<QueryResultAt<TResult>>(conflict);
-        var buffer = new LimitedBuffer();
-        CommandEncoder.Encode(_instance.Machine.QueryCodec, query, buffer);
-        var call = new StrongQueryCall(buffer.Bytes.WrittenMemory, _groups.Context.Scheduler);
+        var (buffer, codecs) = (new LimitedBuffer(), _instance.Machine.Codecs);
+        CommandEncoder.Encode(codecs.Query, query, buffer);
+        var call = new StrongQueryCall(buffer.Bytes.WrittenMemory, _groups.Context.Scheduler) { Format = GetCallFormat(codecs) };
         if (retry is { } settings)
             call.EnableRetries(settings, _groups.Context.Now, cancellationToken);
         _driver.CallQueue.Add(call);

@@ -102,7 +102,8 @@ public sealed record GroupOptions : ReplicationOptions
     /// <summary>
     /// The serialization format of commands, queries and results for which the state machine has no custom codec. If null (the default),
     /// <see cref="NetworkOptions.Format"/> applies. With the Postcard format, the group id depends on the state machine's class name. With
-    /// any other format, the id depends on the format's name instead.
+    /// any other format, the id depends on the format's name instead. If the node sets no format either, the group
+    /// takes the postcard or JSON of its existing data.
     /// </summary>
     [AffectsGroupId]
     public DatumFormat? Format { get; init; }
@@ -226,6 +227,12 @@ public sealed record GroupOptions : ReplicationOptions
     /// raw bytes.
     /// </summary>
     internal Protocol.Layouts.GroupLayouts? Layouts { get; init; }
+
+    /// <summary>Changes the format of a collection's values; null if that format is fixed.</summary>
+    internal Driver.Definitions.FormatSwitch? FormatSwitch { get; init; }
+
+    /// <summary>Opens the collection with <see cref="Safety.Available"/>; null if its data cannot be merged.</summary>
+    internal Func<Driver.Definitions.IRunningSource>? RunConversionSource { get; init; }
 
     /// <summary>
     /// For tests: the number of call ids retained for deduplication (<see cref="RepeatableCalls"/>). All members must use the same value.

@@ -1,6 +1,5 @@
 using Mosaik.Groups.Driver.Migrating;
 using Mosaik.Networking;
-using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
@@ -8,7 +7,7 @@ namespace Mosaik.Groups;
 public sealed partial class NetworkGroups
 {
     /// <summary>Joins the source. That must happen before the new group starts, which would otherwise report the source as a conflict.</summary>
-    private IMigrationSource? OpenMigrationSource(GroupKey key, object machine, IStateSync sync, GroupOptions options, GroupId idWithoutSafety)
+    private IMigrationSource? OpenMigrationSource(GroupKey key, object machine, IStateSync sync, GroupOptions options)
     {
         if (options.Migration is not { } migration)
             return null;
@@ -21,11 +20,7 @@ public sealed partial class NetworkGroups
         var source = migration.OpenSource(this, key, options, machine);
         try
         {
-            var context = source.Driver.Context;
-            OptionCheck.Require(context.RequiresQuorum, Property, NeedsQuorum);
-            OptionCheck.Require(
-                context.Definition.IdWithoutSafety != idWithoutSafety, Property,
-                "has the group itself as its source. Give the new state machine a new Signature, or pass the earlier options to GroupMigration.From");
+            OptionCheck.Require(source.Driver.Context.RequiresQuorum, Property, NeedsQuorum);
         }
         catch
         {

@@ -8,7 +8,6 @@ using Mosaik.Groups.Driver.Migrating;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
-using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
@@ -88,7 +87,7 @@ public sealed partial class NetworkGroups
         GroupKey key, IStateMachine<TCommand, TQuery, TResult> machine, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        var adapter = new StateMachineAdapter<TCommand, TQuery, TResult>(machine, factory: null, ResolveFormat(options));
+        var adapter = new StateMachineAdapter<TCommand, TQuery, TResult>(machine, factory: null);
         return new(this, Acquire(key, machine, adapter, options));
     }
 
@@ -114,7 +113,7 @@ public sealed partial class NetworkGroups
     {
         ArgumentNullException.ThrowIfNull(machineFactory);
         var machine = machineFactory() ?? throw new ArgumentException("The state machine factory returned null.", nameof(machineFactory));
-        var adapter = new StateMachineAdapter<TCommand, TQuery, TResult>(machine, machineFactory, ResolveFormat(options));
+        var adapter = new StateMachineAdapter<TCommand, TQuery, TResult>(machine, machineFactory);
         return new(this, Acquire(key, machine, adapter, options));
     }
 
@@ -128,7 +127,7 @@ public sealed partial class NetworkGroups
         GroupKey key, IStateMachine<TCommand, TQuery, TResult, TReply> machine, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        var adapter = new ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(machine, factory: null, ResolveFormat(options));
+        var adapter = new ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(machine, factory: null);
         return new(this, Acquire(key, machine, adapter, options));
     }
 
@@ -143,7 +142,7 @@ public sealed partial class NetworkGroups
     {
         ArgumentNullException.ThrowIfNull(machineFactory);
         var machine = machineFactory() ?? throw new ArgumentException("The state machine factory returned null.", nameof(machineFactory));
-        var adapter = new ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(machine, machineFactory, ResolveFormat(options));
+        var adapter = new ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(machine, machineFactory);
         return new(this, Acquire(key, machine, adapter, options));
     }
 
@@ -156,6 +155,16 @@ public sealed partial class NetworkGroups
     public Group<Unit, Unit, Unit> Join(GroupKey key, GroupOptions? options = null) => Join(key, new NoOp(), options);
 
     internal GroupDriver? Find(GroupId group) => Context.Definitions.Find(group);
+
+    /// <summary>Finds the group that has an id because it has adopted that id's format.</summary>
+    internal GroupInstance? FindAdopted(GroupId id)
+    {
+        lock (_lock)
+        {
+            return Context.Definitions.FindConfiguredId(id) is { } configuredId && _groups.GetValueOrDefault(configuredId) is { } group
+                && group.Driver.Context.Definition.Id == id ? group : null;
+        }
+    }
 
     /// <summary>Makes all groups re-read node-wide state: whether a seed peer has responded, or another process uses this node's id.</summary>
     internal void WakeAll()
@@ -221,8 +230,8 @@ public sealed partial class NetworkGroups
         return names;
     }
 
-    private static string GetLabel<TCommand, TQuery, TResult>(StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options) =>
-        options.Label ?? (adapter.Format.IsPostcard ? adapter.MachineType.Name : $"{adapter.MachineType.Name} ({adapter.Format})");
+    private static string GetLabel(object machine, DatumFormat format, GroupOptions options) =>
+        options.Label ?? (format.IsPostcard ? machine.GetType().Name : $"{machine.GetType().Name} ({format})");
 
     /// <summary>Adds a handle to a group, and joins the group if necessary.</summary>
     private GroupInstance<TCommand, TQuery, TResult> Acquire<TCommand, TQuery, TResult>(
@@ -250,22 +259,33 @@ public sealed partial class NetworkGroups
         if (options.IsIdentifiedByKey && adapter.BuiltIn is null)
             throw new InvalidOperationException($"{machine.GetType().Name} is the state machine of a data type, so it must implement {nameof(IBuiltInMachine)}.");
         ValidateStateSync(machine, sync, hasOwnScheme: adapter.BuiltIn?.SyncSchemeFactory is not null);
-        Context.Initializers.Run(((adapter.CommandCodec as RoundTripVerifyingCodec<TCommand>)?.Inner as JsonDatumCodec<TCommand>)?.UnderlyingReadContract);
         Context.Initializers.Run(sync is SnapshotSync ? (machine as ISnapshotable)?.TypedState?.Contract : null);
-        if (adapter.Format.IsPostcard) // with this format, the state machine's type name is part of the group id
-            _wireNames.Resolve(machine.GetType());
-        var definition = CreateDefinition(key, callerKey, machine, adapter, options, sync);
+        var format = MachineFormat.GetEffectiveFormat(machine, options.Format ?? Context.DefaultFormat);
+        var definition = Define(format);
         Context.CheckMachineData?.Invoke(definition, options);
-        var source = OpenMigrationSource(callerKey, machine, sync, options, definition.IdWithoutSafety);
+        var source = OpenMigrationSource(callerKey, machine, sync, options);
         try
         {
+            // The format of existing data outranks the default, unless that data is the source of the migration.
+            var sourceId = source?.Driver.Context.Definition.IdWithoutSafety;
+            var hasFixedFormat = Context.IsFormatChosen || options is not { Format: null, DisablesExtensions: false } || adapter.BuiltIn is not null
+                || MachineFormat.GetEffectiveFormat(machine, DatumFormat.Json()).IsPostcard;
+            var choice = hasFixedFormat ? null : new FormatChoice(format, options.Safety, other => (Define(other).IdWithoutSafety, GetLabel(machine, other, options)));
+            if (choice?.ChooseAtOpening(Context.Definitions.FindLocalGroups(definition.Family), sourceId) is { } storedFormat && storedFormat != format)
+                (format, definition) = (storedFormat, Define(storedFormat));
+            OptionCheck.Require(
+                sourceId != definition.IdWithoutSafety, nameof(options.Migration),
+                "has the group itself as its source. Give the new state machine a new Signature, or pass the earlier options to GroupMigration.From");
+            adapter.Codecs = adapter.CreateCodecs(format).AttachTo(Context);
+            if (format.IsPostcard) // with this format, the state machine's type name is part of the group id
+                _wireNames.Resolve(machine.GetType());
             lock (_lock)
             {
                 if (_isStopped)
                     throw new NetworkClosedException();
-                if (_groups.TryGetValue(definition.Id, out var existing))
+                if (_groups.TryGetValue(FindAdopted(definition.Id)?.Registration.Definition.Id ?? definition.Id, out var existing))
                     return AcquireExisting(existing, adapter, options);
-                var instance = RegisterAndCreate(definition, options, registration => Create(key, registration, machine, adapter, options, sync, source));
+                var instance = RegisterAndCreate(definition, options, registration => Create(key, registration, machine, adapter, options, sync, source, choice));
                 source = null; // the new group owns it
                 _groups[definition.Id] = instance;
                 instance.HandleCount = 1;
@@ -284,9 +304,9 @@ public sealed partial class NetworkGroups
         {
             ReleaseInBackground(source);
         }
-    }
 
-    private DatumFormat ResolveFormat(GroupOptions? options) => options?.Format ?? Context.DefaultFormat;
+        GroupDefinition Define(DatumFormat candidate) => CreateDefinition(key, callerKey, machine, candidate, options, sync);
+    }
 
     private static void ValidateStateSync(object machine, IStateSync? sync, bool hasOwnScheme)
     {
@@ -311,8 +331,7 @@ public sealed partial class NetworkGroups
     /// <paramref name="key"/> is <paramref name="callerKey"/> combined with <c>options.Secret</c>, if there is one.
     /// </summary>
     private GroupDefinition CreateDefinition<TCommand, TQuery, TResult>(
-        GroupKey key, GroupKey callerKey, IStateMachine<TCommand, TQuery, TResult> machine,
-        StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options, IStateSync sync)
+        GroupKey key, GroupKey callerKey, IStateMachine<TCommand, TQuery, TResult> machine, DatumFormat format, GroupOptions options, IStateSync sync)
     {
         // The signature is the state machine's version id. Deduplication and timestamps must match on all members, so they are hashed in.
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
@@ -322,9 +341,9 @@ public sealed partial class NetworkGroups
         // For built-in data types (IsIdentifiedByKey), different ticket validators are a conflict too, so the family id omits them.
         var familyBaseId = ComputeIdWithoutSafety(callerKey, machineName: "", options.IsIdentifiedByKey ? [] : options.Tickets);
         var family = GetFamilyId(callerKey, familyBaseId, machine.Signature, options);
-        var idWithoutSafety = ComputeIdWithoutSafety(key, adapter.Format.WireName, options.Tickets); // GroupDefinition adds the safety mode
+        var idWithoutSafety = ComputeIdWithoutSafety(key, format.WireName, options.Tickets); // GroupDefinition adds the safety mode
         var isCollectionWithSecret = options is { Collection: not null, Secret: not null };
-        return new GroupDefinition(idWithoutSafety, family, options.Safety, GroupDefinition.RemoveCollectionId(GetLabel(adapter, options)))
+        return new GroupDefinition(idWithoutSafety, family, options.Safety, GroupDefinition.RemoveCollectionId(GetLabel(machine, format, options)))
         {
             AllowsEmptyStart = options.AllowEmptyStart,
             // Detects data that the collection stored before it was given a secret.
@@ -426,7 +445,7 @@ public sealed partial class NetworkGroups
 
     private GroupInstance<TCommand, TQuery, TResult> Create<TCommand, TQuery, TResult>(
         GroupKey key, OpenGroupRegistration registration, IStateMachine<TCommand, TQuery, TResult> machine,
-        StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options, IStateSync sync, IMigrationSource? source)
+        StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options, IStateSync sync, IMigrationSource? source, FormatChoice? choice)
     {
         // The context holds the identity and settings that all components of the group share.
         var id = registration.Definition.Id;
@@ -437,15 +456,18 @@ public sealed partial class NetworkGroups
         var context = new GroupContext(Context, key, registration.Definition, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
         {
             RequiresPeerExtensions = machine.RequiresExtendedPeers,
-            Label = GetLabel(adapter, options),
+            Label = GetLabel(machine, adapter.Codecs.Format, options),
 
             // The family of a built-in data type already ignores the options, and a group without state has no data to lose.
-            Variants = machine is NoOp || adapter.BuiltIn is not null ? null : new(key, machine.Signature, sync, adapter.Format, options),
+            Variants = machine is NoOp || adapter.BuiltIn is not null ? null : new(key, machine.Signature, sync, adapter.Codecs.Format, options),
 
             // Detects that a changed key would abandon a hosted group's data. A stateless group has no data to lose.
             HostedId = options is { IsHosted: true, Name: { } hostedName } && machine is not NoOp ? machine.Signature.Derive(hostedName) : null,
         };
-        var layouts = options.Layouts ?? GroupLayouts.Create(adapter.CommandCodec, adapter.QueryCodec, adapter.ResultCodec);
+        context.FormatSwitch = choice is null // a migration records the ids of both sides, so they must not change
+            ? options.FormatSwitch
+            : new MachineFormatSwitch<TCommand, TQuery, TResult>(choice, adapter, context) { IsFinal = source is not null || options.IsMigrationSource };
+        var layouts = options.Layouts ?? adapter.Codecs.CreateLayouts();
         context.Layouts = LayoutGuard.Create(context, layouts); // checks that the members' serialization schemas (layouts) are compatible
         adapter.Attach(context);
 

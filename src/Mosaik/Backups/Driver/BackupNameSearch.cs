@@ -98,7 +98,7 @@ internal sealed class BackupNameSearch(GroupBackup groupBackup)
         {
             if (await ReadLatestEpochAsync(reader, directory, stopToken).ConfigureAwait(false) is not { } epoch)
                 continue;
-            if (epoch.Name == groupBackup.Name && epoch.Label == context.Definition.Description)
+            if (epoch.Name == groupBackup.Name && context.HasLabel(epoch.Label))
             {
                 Add(namesakeRelation, directory, epoch, isCollection ? "another Secret" : "another Signature or key", isCollection ? ConflictText.TenantHint : ConflictText.ShardHint);
                 break;

@@ -1,4 +1,5 @@
 using Mosaik.Backups.Protocol;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
 
 namespace Mosaik.Backups.Driver;
@@ -27,6 +28,14 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         {
             throw CreateMismatchException("Mosaik:Backup holds the backup of a network with another name; "
                 + "give this cluster its own destination, and keep the other one only in Mosaik:RestoreFrom");
+        }
+
+        // The member changes its format before it looks again.
+        if (groupBackup.Context.FormatSwitch is { IsFinal: false } formats && !HasGroupData(index))
+        {
+            formats.BackupFormat = await FindFormatAsync(formats.Choice, stopToken).ConfigureAwait(false);
+            if (formats.BackupFormat is { } format && format.IsPostcard != formats.Format.IsPostcard)
+                return new RestorePlan(Source: null, DeviationReason: null) { WaitReason = $"its backup has the format {format}" };
         }
 
         // Case 1: no restore is requested.
@@ -75,6 +84,24 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
     }
 
     private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
+
+    // The destination has the later data. A name without a snapshot is left over from an upload that never completed.
+    private async Task<DatumFormat?> FindFormatAsync(FormatChoice choice, CancellationToken stopToken)
+    {
+        foreach (var reader in new[] { groupBackup.NodeBackup.Destination, groupBackup.NodeBackup.Source }.OfType<BackupReader>())
+        {
+            var names = await reader.Client.ListAsync(groupBackup.NamePrefix, stopToken).ConfigureAwait(false);
+            foreach (var format in names.Count == 0 ? [] : choice.Formats)
+            {
+                var directory = BackupNames.GetGroupDirectory(choice.Describe(format).IdWithoutSafety);
+                if (names.Contains(groupBackup.NamePrefix + directory, StringComparer.Ordinal)
+                    && HasGroupData(await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false)))
+                    return format;
+            }
+        }
+
+        return null;
+    }
 
     // A stateless group only elects a leader, so its snapshots hold no application data.
     private bool HasGroupData(BackupIndex? index) => index is { Snapshots.Count: > 0 } && !groupBackup.IsStateless;

@@ -55,6 +55,9 @@ internal abstract class ValueCodec(DatumFormat format, StoreId store)
 
     public abstract bool CanDecode(ReadOnlySpan<byte> bytes);
 
+    /// <summary>Encodes a value again with another codec of the same type.</summary>
+    public abstract byte[] ConvertTo(ValueCodec other, ReadOnlySpan<byte> bytes);
+
     /// <summary>Returns why the bytes cannot be decoded, or which member would be null although it is not nullable. Otherwise returns null.</summary>
     public abstract string? FindReadProblem(ReadOnlySpan<byte> bytes);
 }
@@ -127,6 +130,8 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     public T Decode<TKey>(ReadOnlySpan<byte> bytes, TKey key) => TryDecode(bytes, out var value) ? value : throw CreateDecodingException(bytes, key);
 
     public override bool CanDecode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out _);
+
+    public sealed override byte[] ConvertTo(ValueCodec other, ReadOnlySpan<byte> bytes) => ((ValueCodec<T>)other).Encode(Decode(bytes));
 
     public sealed override string? FindReadProblem(ReadOnlySpan<byte> bytes)
     {

@@ -32,10 +32,10 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     public CollectionView View { get; set; } = null!; // set before the instance is shared
 
     /// <summary>Creates an empty state machine of this kind; null if the collection has a <see cref="CustomStateMachine"/>.</summary>
-    public Func<CollectionCore>? CreateCore { get; init; }
+    public Func<CollectionCore>? CreateCore { get; set; }
 
     /// <summary>Formats the items as text for the data browser.</summary>
-    public required Lazy<ItemRenderer> Renderer { get; init; }
+    public required Lazy<ItemRenderer> Renderer { get; set; }
 
     /// <summary>Waits until this replica has all acknowledged writes (Raft's ReadIndex).</summary>
     public ReadBarrier ReadBarrier { get; set; } = null!; // set before the instance is shared

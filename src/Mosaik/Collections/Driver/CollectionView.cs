@@ -24,7 +24,7 @@ internal class CollectionView(CollectionInstance instance, StoreId store)
     public UniqueId Identity => GetIdentity(TableId);
 
     /// <summary>The codec of the values; null for a set.</summary>
-    public ValueCodec? Codec { get; init; }
+    public ValueCodec? Codec { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>Blocks calls until a migration has copied an older collection's items into this one; null without a migration.</summary>
     public MigrationGate? MigrationGate { get; init; }

@@ -10,13 +10,15 @@ namespace Mosaik.Collections.Driver;
 /// one key are batched into a single CAS, so that they do not conflict with each other.
 /// </summary>
 /// <param name="context">The node's clock and scheduler.</param>
+/// <param name="getCodec">Returns the map's codec, which can change until the map has data.</param>
 /// <param name="readValue">Returns the encoded local value of a key, or null if the key is absent.</param>
 /// <param name="compareExchange">
 /// Executes the CAS for a key, an expected value and a new value, and returns whether it succeeded. Its last argument is called before a
 /// lost command is resent; if that callback returns true, a no-op is sent instead.
 /// </param>
-internal sealed class KeyUpdateBatcher<TKey>(
-    GroupsContext context, Func<TKey, byte[]?> readValue, Func<TKey, byte[]?, byte[]?, Func<bool>?, ValueTask<bool>> compareExchange)
+internal sealed class KeyUpdateBatcher<TKey, TValue>(
+    GroupsContext context, Func<ValueCodec<TValue>> getCodec, Func<TKey, byte[]?> readValue,
+    Func<ValueCodec<TValue>, TKey, byte[]?, byte[]?, Func<bool>?, ValueTask<bool>> compareExchange)
 {
     /// <summary>
     /// The leader learns of commits before the followers do, so it would win every CAS on a key that it updates continuously. To prevent
@@ -34,7 +36,8 @@ internal sealed class KeyUpdateBatcher<TKey>(
     /// Changes the value of a key, and returns the new value. <paramref name="transform"/> maps the old encoded value to the new one, where
     /// null means absent, and may be called several times. An update that is already in flight cannot be canceled.
     /// </summary>
-    public ValueTask<byte[]?> UpdateAsync(TKey key, Func<byte[]?, byte[]?> transform, CancellationToken cancellationToken)
+    public ValueTask<(ValueCodec<TValue> Codec, byte[]? Bytes)> UpdateAsync(
+        TKey key, Func<ValueCodec<TValue>, byte[]?, byte[]?> transform, CancellationToken cancellationToken)
     {
         var keyBytes = CanonicalCodec<TKey>.Instance.Converter.Encode(in key);
         var update = new PendingUpdate(transform, context.Scheduler, cancellationToken);
@@ -87,23 +90,24 @@ internal sealed class KeyUpdateBatcher<TKey>(
         try
         {
             var oldValue = readValue(key);
+            var codec = getCodec(); // after the value, because the codec no longer changes once there is one
             for (var i = 0; context.Policy.RepeatsFunctions && i < batch.Count; i++)
-                batch[i].Apply(oldValue);
-            var value = batch.Aggregate(oldValue, static (value, update) => update.Apply(value));
+                batch[i].Apply(codec, oldValue);
+            var value = batch.Aggregate(oldValue, (value, update) => update.Apply(codec, value));
 
-            // If any update is canceled, the batch's command is not resent. The remaining updates are then retried in a new CAS.
+            // If an update is canceled or the format has changed, the command is not resent. The remaining updates are retried in a new CAS.
             var isWithdrawn = false;
             bool WithdrawIfCanceled()
             {
-                isWithdrawn = batch.Exists(static u => u.Token.IsCancellationRequested);
+                isWithdrawn = codec != getCodec() || batch.Exists(static u => u.Token.IsCancellationRequested);
                 return isWithdrawn;
             }
 
             var canBeCanceled = batch.Exists(static u => u.Token.CanBeCanceled);
-            var succeeded = await compareExchange(key, oldValue, value, canBeCanceled ? WithdrawIfCanceled : null).ConfigureAwait(false);
+            var succeeded = await compareExchange(codec, key, oldValue, value, canBeCanceled ? WithdrawIfCanceled : null).ConfigureAwait(false);
             if (!succeeded || isWithdrawn)
                 return false;
-            batch.ForEach(static update => update.Complete());
+            batch.ForEach(update => update.Complete(codec));
             return true;
         }
         catch (Exception e)
@@ -129,12 +133,12 @@ internal sealed class KeyUpdateBatcher<TKey>(
         }
     }
 
-    private sealed class PendingUpdate(Func<byte[]?, byte[]?> transform, TaskScheduler scheduler, CancellationToken token)
+    private sealed class PendingUpdate(Func<ValueCodec<TValue>, byte[]?, byte[]?> transform, TaskScheduler scheduler, CancellationToken token)
     {
         private byte[]? _result;
         private Exception? _error;
 
-        public Completion<byte[]?> Result { get; } = new(scheduler);
+        public Completion<(ValueCodec<TValue> Codec, byte[]? Bytes)> Result { get; } = new(scheduler);
 
         public CancellationToken Token => token;
 
@@ -142,11 +146,11 @@ internal sealed class KeyUpdateBatcher<TKey>(
         /// Runs the callback. If the callback throws, the value stays unchanged. The exception is reported only after the CAS succeeds,
         /// because the callback may have thrown on a stale value.
         /// </summary>
-        public byte[]? Apply(byte[]? value)
+        public byte[]? Apply(ValueCodec<TValue> codec, byte[]? value)
         {
             try
             {
-                (_result, _error) = (transform(value), null);
+                (_result, _error) = (transform(codec, value), null);
             }
             catch (Exception e)
             {
@@ -156,6 +160,6 @@ internal sealed class KeyUpdateBatcher<TKey>(
             return _result;
         }
 
-        public void Complete() => _ = _error is null ? Result.TrySetResult(_result) : Result.TrySetException(_error);
+        public void Complete(ValueCodec<TValue> codec) => _ = _error is null ? Result.TrySetResult((codec, _result)) : Result.TrySetException(_error);
     }
 }

@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Persistent;
 using Mosaik.Groups;
+using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;
 
@@ -32,6 +33,9 @@ internal abstract partial class CollectionCore
 
     /// <summary>If set, collects the bytes that items copy out of commands, so that the Raft log can share that memory.</summary>
     public List<SharedValue>? CopiedValues { get; set; }
+
+    /// <summary>Lets a compare-and-swap match different encodings of a value. If null, only identical bytes match.</summary>
+    public virtual CanonicalCodec? ValueNormalizer { get; set; }
 
     public abstract uint SnapshotCommandTag { get; } // the highest valid command tag
 
@@ -87,6 +91,32 @@ internal abstract partial class CollectionCore
         var reader = new CommandReader(command, validateOnly: true);
         Execute(ref reader);
         return reader.IsValid;
+    }
+
+    /// <summary>Returns a copy of a valid command in which each value is converted. Keys and priorities stay unchanged.</summary>
+    public byte[] ConvertValues(ReadOnlyMemory<byte> command, Func<ReadOnlyMemory<byte>, byte[]> convert)
+    {
+        List<(int Start, Range Bytes)> values = [];
+        var reader = new CommandReader(command.Span, validateOnly: true) { ValuePositions = values };
+        Execute(ref reader);
+        var writer = new PostcardWriter(new byte[command.Length]);
+        try
+        {
+            var position = 0;
+            foreach (var (start, bytes) in values)
+            {
+                writer.WriteRaw(command.Span[position..start]);
+                writer.WriteBytes(convert(command[bytes]));
+                position = bytes.End.Value;
+            }
+
+            writer.WriteRaw(command.Span[position..]);
+            return writer.Written.ToArray();
+        }
+        finally
+        {
+            writer.Dispose();
+        }
     }
 
     /// <summary>Finds the item with the same key or, if there are no keys, at the same position.</summary>

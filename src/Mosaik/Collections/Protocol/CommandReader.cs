@@ -50,6 +50,9 @@ internal ref struct CommandReader
     /// </summary>
     public List<SharedValue>? CopiedValues { get; init; }
 
+    /// <summary>Optionally collects the position of each value: where its length prefix starts, and where its bytes are.</summary>
+    public List<(int Start, Range Bytes)>? ValuePositions { get; init; }
+
     public readonly bool ShouldApply => !_validateOnly && IsValid;
 
     public readonly bool IsValid => _reader.Error == PostcardError.None;
@@ -69,7 +72,14 @@ internal ref struct CommandReader
 
     /// <summary>Reads a length-prefixed value. The value is not validated, because another application version may have written it.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public ReadOnlySpan<byte> ReadValue() => IsValid && _reader.TryReadBytes(out var value) ? value : default;
+    public ReadOnlySpan<byte> ReadValue()
+    {
+        var start = Position;
+        if (!IsValid || !_reader.TryReadBytes(out var value))
+            return default;
+        ValuePositions?.Add((start, (Position - value.Length)..Position));
+        return value;
+    }
 
     /// <summary>Reads a length-prefixed key, set element or priority. The key of another release is kept as written, unless it must be decoded.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]

@@ -30,6 +30,8 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
         TakeSnapshot = 5,
     }
 
+    public override CanonicalCodec? ValueNormalizer { get; set; } = valueNormalizer;
+
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
     public override int PackedPartCount => 2;
@@ -93,7 +95,7 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
         // The key must be absent as expected, or have the expected value. An older node omits trailing fields that it does
         // not know, so the comparison tolerates that, unless a marker byte at the end of the command says that the value is complete.
         var isMatch = isFound == expectsValue
-            && (item is null || ValueComparison.Matches(item.GetPart(1), expected, valueNormalizer, command.IsAtCompleteValueMarker));
+            && (item is null || ValueComparison.Matches(item.GetPart(1), expected, ValueNormalizer, command.IsAtCompleteValueMarker));
         if (!isMatch)
         {
             command.FailCondition();

@@ -56,6 +56,8 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         Unbounded = 2,
     }
 
+    public override CanonicalCodec? ValueNormalizer { get; set; } = valueNormalizer;
+
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
     public override CanonicalCodec KeyCodec => keyCodec;
@@ -237,7 +239,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         // Part 2 is the value. A sender with an older value type may have dropped trailing fields from the expected value. A marker byte at
         // the end of the command tells the comparison that no fields were dropped.
         if (!command.ShouldApply || Find(key) is not { } item
-            || !ValueComparison.Matches(item.GetPart(2), expected, valueNormalizer, command.IsAtCompleteValueMarker))
+            || !ValueComparison.Matches(item.GetPart(2), expected, ValueNormalizer, command.IsAtCompleteValueMarker))
         {
             command.FailCondition();
             return;

@@ -21,6 +21,8 @@ internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : Collection
         TakeSnapshot = 3,
     }
 
+    public override CanonicalCodec? ValueNormalizer { get; set; } = valueNormalizer;
+
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank) => ReadSingleValue(ref reader, out rank);
@@ -48,7 +50,7 @@ internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : Collection
                 // A stored value may have trailing fields from a newer application version. The command ends with a marker byte if the
                 // expected value includes such fields too.
                 var isMatch = expectsValue == hasValue
-                    && (!expectsValue || ValueComparison.Matches(Items[0].GetPart(0), expected, valueNormalizer, command.IsAtCompleteValueMarker));
+                    && (!expectsValue || ValueComparison.Matches(Items[0].GetPart(0), expected, ValueNormalizer, command.IsAtCompleteValueMarker));
                 if (isMatch)
                     Write(replacement, ref command);
                 else

@@ -25,8 +25,11 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public GroupKey Key { get; } = key;
 
-    /// <summary>The settings with which this node opened the group. The group id is derived from them.</summary>
-    public GroupDefinition Definition { get; } = definition;
+    /// <summary>The group's settings, from which its id is derived. Only <see cref="FormatSwitch"/> changes them.</summary>
+    public GroupDefinition Definition { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = definition;
+
+    /// <summary>Adopts the format of existing data. Null if the format is fixed. Set before the loop starts.</summary>
+    public FormatSwitch? FormatSwitch { get; set; }
 
     /// <summary>
     /// The id of the group that the node has joined. The voter count is part of the id, so a group that was bootstrapped with a different
@@ -97,7 +100,11 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public Incarnation? StartId { get; private set; }
 
     /// <summary>A description of the group for operators who inspect its directory.</summary>
-    public string Label { get; init; } = "";
+    public string Label { get; set; } = "";
+
+    /// <summary>Whether a directory or a backup has this group's label in any format that this group would adopt.</summary>
+    public bool HasLabel(string label) => label == Label || label == Definition.Description || (FormatSwitch?.Choice is { } choice
+        && choice.Formats.Select(format => choice.Describe(format).Label).Any(own => label == own || label == GroupDefinition.RemoveCollectionId(own)));
 
     /// <summary>The statistics for monitoring. They omit a collection's name if it must not be reported to other nodes.</summary>
     public GroupStatistics Statistics { get; } = new(node, definition.Id, options.Collection is { IsReported: false } ? null : definition.Id.Name);

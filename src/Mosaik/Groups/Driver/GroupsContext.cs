@@ -91,6 +91,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.Format"/>
     public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
 
+    /// <summary>Whether the application has set <see cref="DefaultFormat"/>. Otherwise the format of existing data outranks it.</summary>
+    public bool IsFormatChosen { get; init; }
+
     public SharedConnections Connections { get; set; } = null!; // set before a group can be joined
 
     public SharedHeartbeatScheduler SharedHeartbeats { get; set; } = null!; // set before a group can be joined

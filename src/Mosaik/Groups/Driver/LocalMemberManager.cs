@@ -25,9 +25,10 @@ internal sealed class LocalMemberManager(
     Func<bool> isLeaving)
 {
     private readonly MemberLifecycleCore _lifecycle = new();
-    private readonly DefinitionDriver _definitions = new(context, registration);
+    private readonly ConversionDriver _conversion = new(context, registration);
     private readonly BootstrapPacer _pacer = new(context);
     private readonly RejoinTimer _rejoinTimer = new(context);
+    private bool _hasChangedFormat;
     private BootstrapDriver? _bootstrap; // null until the first member has started
     private IMemberStorage? _disk;
     private HistoryConflict? _reportedHistoryConflict;
@@ -56,6 +57,8 @@ internal sealed class LocalMemberManager(
         ? TimeSpan.MaxValue
         : TimeMath.Min(_lifecycle.AwaitsRejoin ? _rejoinTimer.Deadline : Takeover?.NextDeadline ?? TimeSpan.MaxValue, _bootstrap.NextDeadline);
 
+    private DefinitionDriver Definitions { get => field ??= new(context, registration, _conversion); set; }
+
     private BootstrapDecision Bootstrap => _bootstrap?.Decision ?? default;
 
     private bool IsRestoring => backup is { IsLoading: true } || context.Migrator is { IsLoading: true };
@@ -65,7 +68,7 @@ internal sealed class LocalMemberManager(
     private bool IsRejoinDue => context.Now >= _rejoinTimer.Deadline;
 
     // A conflict of the definition, or of the layouts (the schemas of the serialized types), with those of the existing group.
-    private GroupSuspension? ConfigurationConflict => _definitions.Conflict ?? context.Layouts?.Conflict;
+    private GroupSuspension? ConfigurationConflict => Definitions.Conflict ?? context.Layouts?.Conflict;
 
     /// <summary>Resolves the group's id, and opens its directory unless the node is suspended.</summary>
     /// <returns>The settings of the new member, and its replayed journal if it has one.</returns>
@@ -80,13 +83,11 @@ internal sealed class LocalMemberManager(
         _disk = storage?.CreateMemberStorage(context, isLeaving);
         if (Takeover is not null)
         {
-            _definitions.Scan = null; // other processes change the directory
+            Definitions.Scan = null; // other processes change the directory
             _lifecycle.OnJournalOpened(); // a learner's discarded history has no files, so the directory must not be archived for it
         }
 
-        if (_disk is not null)
-            _definitions.Scan ??= await _disk.ScanAsync(registration).ConfigureAwait(false);
-        _definitions.Prepare();
+        await ResolveAsync().ConfigureAwait(false);
         context.Layouts?.ResetIfGroupChanged();
         if (Takeover is not null)
             await Takeover.StartAsync(MayOpenJournal).ConfigureAwait(false);
@@ -99,14 +100,14 @@ internal sealed class LocalMemberManager(
             Release = context.RequiresQuorum ? GroupLayouts.HashRelease(context.Layouts?.Local, components.Settings.MaxLevel) : null,
             MaxMeshSize = context.NodeContext.Options.MaxMeshSize,
         };
-        var journal = _disk is not null && _definitions.Conflict is null && _lifecycle.MayOpenJournal && Takeover is not { IsHolder: false }
+        var journal = _disk is not null && Definitions.Conflict is null && _lifecycle.MayOpenJournal && Takeover is not { IsHolder: false }
             ? await OpenJournalAsync(_disk, components, settings, shouldConvert: conversionTargetId == context.GroupId).ConfigureAwait(false)
             : null;
         if (Takeover is not null && journal is null)
             settings = settings with { IsVoter = false, IsDurable = false };
 
         var origin = new MemberOrigin(context.Options.AllowBootstrap, journal is { IsReplacement: true }, _lifecycle.AwaitsOtherHistory && Takeover is null);
-        _bootstrap = new BootstrapDriver(context, _definitions, backup, origin) { Pacer = _pacer };
+        _bootstrap = new BootstrapDriver(context, Definitions, backup, origin) { Pacer = _pacer };
         return (settings with { AllowBootstrap = BootstrapCore.FindPermanentBan(origin) is null }, journal);
     }
 
@@ -120,8 +121,8 @@ internal sealed class LocalMemberManager(
         if (IsRestoring)
             return;
         context.Layouts?.RemoveDepartedPeers(core, bonds);
-        _definitions.Advance(core);
-        if (_definitions.Resolution.Id != context.GroupId)
+        Definitions.Advance(core);
+        if (Definitions.Resolution.Id != context.GroupId || Definitions.RequiredFormat is not null)
             _lifecycle.RequestRestart();
         Takeover?.Advance(core, bonds, MayOpenJournal && !isLeaving());
         _lifecycle.RestartIfRecovered(
@@ -134,8 +135,8 @@ internal sealed class LocalMemberManager(
         core.SetBootstrapPermit(Bootstrap.Permit);
         core.IsAwaitingBootstrapTurn = _pacer.IsWaiting;
         context.Migrator?.IsAwaited = Bootstrap.AwaitsBackup;
-        if (Bootstrap.Cause == BootstrapCause.Converts)
-            _lifecycle.RequestRestart(); // the next member converts the data when it opens its journal
+        if (_conversion.Advance(Bootstrap.Cause, Definitions) || Bootstrap.Cause == BootstrapCause.Converts)
+            _lifecycle.RequestRestart(); // the next member reads the merged data again, or converts it when it opens its journal
         else if (Bootstrap.Cause == BootstrapCause.Migrates)
             context.Migrator?.Start();
         else if (Bootstrap.Cause == BootstrapCause.RestoresBackup)
@@ -166,7 +167,7 @@ internal sealed class LocalMemberManager(
     {
         // A restoring member stays listed as a voter, so that the other voters wait for it instead of starting a second restore.
         if (!MustRestart && !IsRestoring)
-            _definitions.Announce(core, isStored: Journal is not null, mayRestore: context.NodeContext.RestoreSource is not null && backup is { MayStartEmpty: false });
+            Definitions.Announce(core, isStored: Journal is not null, mayRestore: context.NodeContext.RestoreSource is not null && backup is { MayStartEmpty: false });
         var bootstrap = core.Leader is null && Takeover?.WaitReason is { } reason ? Bootstrap with { Reason = reason } : Bootstrap;
         return _lifecycle.EndStep(core.Status with { History = Gate?.Claim.History, Conflict = Gate?.Conflict }, core.IsUnloaded, bootstrap);
     }
@@ -198,6 +199,9 @@ internal sealed class LocalMemberManager(
     public async Task CloseAsync(Exception? cause)
     {
         _pacer.Release();
+        if (_conversion.IsRunningSource)
+            Definitions.Scan = null;
+        await _conversion.StopAsync().ConfigureAwait(false);
         if (Journal is { } journal)
             await journal.CloseAsync(cause).ConfigureAwait(false);
         if (Journal is not null || cause is not null || isLeaving()) // a learner that restarts keeps the lock that it has just taken
@@ -205,11 +209,26 @@ internal sealed class LocalMemberManager(
         Journal = null;
     }
 
+    // Another format is another definition, so the directory is searched again for it.
+    private async Task ResolveAsync()
+    {
+        while (true)
+        {
+            if (_disk is not null)
+                Definitions.Scan ??= await _disk.ScanAsync(registration).ConfigureAwait(false);
+            Definitions.Prepare();
+            if (Definitions.RequiredFormat is not { } format)
+                return;
+            context.FormatSwitch?.Apply(format, context, registration);
+            (Definitions, _hasChangedFormat) = (new(context, registration, _conversion), true);
+        }
+    }
+
     // Returns null if the disk is full, or if the stored layouts conflict with this release's types.
     private async Task<IOpenedJournal?> OpenJournalAsync(IMemberStorage disk, RaftCoreComponents components, RaftSettings settings, bool shouldConvert)
     {
         Journal = disk.CreateJournal(components.Log, _lifecycle.UnarchivedHistory);
-        var conversionSourceId = _definitions.Resolution.ConversionSource is { ConversionSourceEnd: not null } source ? source.Id : (GroupId?)null;
+        var conversionSourceId = Definitions.Resolution.ConversionSource is { ConversionSourceEnd: not null } source ? source.Id : (GroupId?)null;
         try
         {
             var journal = await Journal.OpenAsync(settings, components.Sync?.SnapshotStore, conversionSourceId, shouldConvert).ConfigureAwait(false);
@@ -222,11 +241,11 @@ internal sealed class LocalMemberManager(
             _lifecycle.OnJournalOpened();
             if (context.Options.Follower is not null)
                 return journal; // a reader's other directories are from before it adopted the writers' settings
-            var relatedGroups = _definitions.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList();
-            if (journal.IsNew && conversionSourceId is null && relatedGroups is [var relatedGroup, ..])
+            var relatedGroups = Definitions.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList();
+            if (journal.IsNew && conversionSourceId is null && !_hasChangedFormat && relatedGroups is [var relatedGroup, ..])
                 disk.LogEmptyStart(relatedGroup);
             var isEmpty = context.UnopenedData.HasNewDirectory |= journal.IsNew && conversionSourceId is null;
-            var unopened = (_definitions.Scan?.UnopenedGroups ?? []).Where(record => isEmpty || record.Relation != NameRelation.DroppedName);
+            var unopened = (Definitions.Scan?.UnopenedGroups ?? []).Where(record => isEmpty || record.Relation != NameRelation.DroppedName);
             context.NodeContext.Storage?.RememberRenames(unopened);
             context.UnopenedData.Track(
                 DataPlace.Disk, () => NameCore.Decide(context.Definition.AllowsEmptyStart, unopened.Where(record => record.Group is { } id && !registration.WasOpen(id))));

@@ -10,8 +10,8 @@ namespace Mosaik.Groups.Driver;
 /// those in the awaited range: the log indexes that local callers wait for. <c>DeliverReplies</c> then copies them into each completed call.
 /// </summary>
 internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(
-    IStateMachine<TCommand, TQuery, TResult, TReply> machine, Func<IStateMachine<TCommand, TQuery, TResult, TReply>>? factory, DatumFormat format)
-    : StateMachineAdapter<TCommand, TQuery, TResult>(machine, factory, format)
+    IStateMachine<TCommand, TQuery, TResult, TReply> machine, Func<IStateMachine<TCommand, TQuery, TResult, TReply>>? factory)
+    : StateMachineAdapter<TCommand, TQuery, TResult>(machine, factory)
 {
     // The retained replies for consecutive log indexes, starting at _firstRetainedIndex. Replies up to _lastDeliveredIndex are no longer
     // needed.

@@ -40,30 +40,21 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     private StateMachineUsage _usage; // detects an instance that is shared, or has state from an earlier group
     private TCommand[] _decodedCommands = []; // reused for each batch; stays unfilled for an in-place state machine
 
-    public StateMachineAdapter(
-        IStateMachine<TCommand, TQuery, TResult> machine, Func<IStateMachine<TCommand, TQuery, TResult>>? factory, DatumFormat format)
+    public StateMachineAdapter(IStateMachine<TCommand, TQuery, TResult> machine, Func<IStateMachine<TCommand, TQuery, TResult>>? factory)
     {
         SetMachine(machine);
         _usage = StateMachineUsage.GetOrCreate(machine);
         _factory = factory;
-        Format = MachineFormat.GetEffectiveFormat(machine, format);
-
-        // Postcard is the binary format. A versioned state machine must reject unknown trailing fields, which Canonical decoding does.
-        CommandCodec = machine.CommandCodec ?? (machine is IFeatureLevels<TCommand> && Format.IsPostcard
-            ? new PostcardDatumCodec<TCommand> { DecodeMode = PostcardForm.Canonical }
-            : MachineFormat.CreateCommandCodec<TCommand>(Format));
-        QueryCodec = machine.QueryCodec ?? MachineFormat.CreateDefaultCodec<TQuery>(Format);
-        ResultCodec = machine.ResultCodec ?? MachineFormat.CreateDefaultCodec<TResult>(Format);
     }
 
-    /// <summary>The serialization format of the types for which the state machine has no codec.</summary>
-    public DatumFormat Format { get; }
+    /// <summary>The codecs of the group's format. They change only while the member has no data.</summary>
+    public MachineCodecs<TCommand, TQuery, TResult> Codecs { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = null!; // set by the join
 
-    public IDatumCodec<TCommand> CommandCodec { get; }
+    public IDatumCodec<TCommand> CommandCodec => Codecs.Command;
 
-    public IDatumCodec<TQuery> QueryCodec { get; }
+    public IDatumCodec<TQuery> QueryCodec => Codecs.Query;
 
-    public IDatumCodec<TResult> ResultCodec { get; }
+    public IDatumCodec<TResult> ResultCodec => Codecs.Result;
 
     /// <summary>The highest feature level (version of the command set) that the state machine supports.</summary>
     /// <remarks>An application's group supports the level that allows sealing, so that a later release can migrate it.</remarks>
@@ -164,7 +155,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
         _context = context;
         _usage.Loop = context.Loop;
-        (CommandCodec as RoundTripVerifyingCodec<TCommand>)?.OnChange = context.NodeContext.ValueChanges.Report;
         context.ApplyWatchdog.StateMachineType = MachineType;
         context.ApplyWatchdog.IsBuiltIn = BuiltIn is not null;
         if (BuiltIn is null)
@@ -179,6 +169,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         if (_usage.HasState)
             context.PrepareStateMachine = ResetForReuse;
     }
+
+    public MachineCodecs<TCommand, TQuery, TResult> CreateCodecs(DatumFormat format) => new(Machine, format);
 
     /// <summary>Answers a local query without serializing it.</summary>
     public TResult Query(TQuery query)
@@ -418,7 +410,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     private static MosaikConfigurationException CreateUnusableMachineError(string reason) => new("machine", reason);
 
     /// <summary>Removes the timestamp (<see cref="AgreedClock"/>) and the deduplication id (<see cref="CallEnvelope"/>) from a command.</summary>
-    private bool TryStripHeaders(ref ReadOnlySpan<byte> entry, out UniqueId? id)
+    public bool TryStripHeaders(ref ReadOnlySpan<byte> entry, out UniqueId? id)
     {
         id = null;
         return (Time is null || AgreedClock.TryRead(ref entry, out _)) && (Deduplication is null || CallEnvelope.TryRead(ref entry, out id));

@@ -8,10 +8,10 @@ namespace Mosaik.Services.Driver;
 /// </summary>
 internal abstract class ServiceInstance(ServiceDefinition definition)
 {
-    public ServiceDefinition Definition => definition;
+    public ServiceDefinition Definition { get; set; } = definition;
 
     /// <summary>The id that is derived from the instance's name.</summary>
-    public StoreId StoreId => definition.Store;
+    public StoreId StoreId => Definition.Store;
 
     /// <summary>The number of open handles, guarded by the lock of the <see cref="ServiceRegistry"/>.</summary>
     public int HandleCount { get; set; }

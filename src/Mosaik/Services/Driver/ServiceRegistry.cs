@@ -52,7 +52,7 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
         var id = GroupIdentity.WithSafety(dataType.ComputeBaseId(storeId, typeArgumentWireNames, groupOptions), groupOptions.Safety);
         lock (_lock)
         {
-            if (_openInstances.TryGetValue(id, out var instance) && IsGroupRunning(instance))
+            if ((_openInstances.GetValueOrDefault(id) ?? groups.FindAdopted(id)?.Options.OwningService) is ServiceInstance instance && IsGroupRunning(instance))
             {
                 if (instance.HandleCount == 0)
                     throw new InvalidOperationException(

@@ -46,7 +46,9 @@ internal sealed class ClosedGroupAnnouncer(GroupsContext context, NodeDataDirect
     {
         try
         {
-            var groups = EnumerateStoredGroups().Take(DefinitionRegistry.MaxClosedGroups).ToList();
+            var files = dataDirectory.GroupFiles.Find(static file => file.DefinitionFingerprint is not null);
+            context.Definitions.StoredAtStart ??= ListByFamily(files);
+            var groups = EnumerateStoredGroups(files).Take(DefinitionRegistry.MaxClosedGroups).ToList();
             foreach (var (family, group) in groups)
                 context.Definitions.AnnounceClosed(family, group with { Flags = group.Flags | flags });
             return groups.Count > 0;
@@ -58,10 +60,18 @@ internal sealed class ClosedGroupAnnouncer(GroupsContext context, NodeDataDirect
         }
     }
 
+    // A member leaves an empty directory behind when it adopts another format. Only a family with several directories can have one.
+    private ILookup<UniqueId, DiscoveredGroup> ListByFamily(List<(GroupId Id, GroupFile File)> files) => (
+        from family in files.GroupBy(static entry => entry.File.DefinitionFingerprint, StringComparer.Ordinal)
+        from stored in family
+        where !family.Skip(1).Any() || DirectoryScanner.HasEntries(dataDirectory, stored.Id, stored.File)
+        select (Family: UniqueId.From(family.Key), Group: new DiscoveredGroup(stored.Id, Safety.TryParse(stored.File.Safety), GroupStateFlags.None)))
+        .ToLookup(static stored => stored.Family, static stored => stored.Group);
+
     // Lists the stored groups that use a quorum, have log entries, and are not open.
-    private IEnumerable<(UniqueId Family, DiscoveredGroup Group)> EnumerateStoredGroups()
+    private IEnumerable<(UniqueId Family, DiscoveredGroup Group)> EnumerateStoredGroups(List<(GroupId Id, GroupFile File)> files)
     {
-        foreach (var (id, file) in dataDirectory.GroupFiles.Find(static _ => true))
+        foreach (var (id, file) in files)
         {
             if (file.DefinitionFingerprint is not { } familyText || Safety.TryParse(file.Safety) is not Safety.MajorityProfile safety)
                 continue;

@@ -1,6 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
 using Mosaik.Storage.Protocol;
@@ -58,7 +59,12 @@ internal static class DirectoryScanner
 
         // Read where the conversion source's log ends, and who its members were.
         var (log, restored) = JournalConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{sourceId}"), sourceId, context.Random);
-        groups[sourceIndex] = groups[sourceIndex] with { ConversionSourceEnd = log.Last };
+        groups[sourceIndex] = groups[sourceIndex] with
+        {
+            ConversionSourceEnd = log.Last,
+            ConversionOrigin = restored.HardState.Lineage is { } lineage ? ConversionRule.ToOrigin(lineage.AsSpan()) : 0,
+            ConversionTermEnds = ConversionRule.FindTermEnds(log),
+        };
         return scan with { ConflictingGroups = groups, ConversionSourceMembers = restored.HardState.KnownPeers };
     }
 
@@ -77,7 +83,7 @@ internal static class DirectoryScanner
                 || MayHaveOtherSignature(context, file, metadata),
             earlierListings);
         if (context.Options.Collection is not null && !context.Definition.AllowsEmptyStart)
-            files.AddRange(dataDirectory.GroupFiles.Find(file => HasOtherSecret(file, metadata), earlierListings));
+            files.AddRange(dataDirectory.GroupFiles.Find(file => HasOtherSecret(context, file, metadata), earlierListings));
         files.RemoveAll(r => localGroups.IsOpen(r.Id));
         if (context.Migrator is { } migrator) // the source's own scan handles its directories from other safety modes
             files.RemoveAll(r => IsSameGroup(migrator.SourceIdWithoutSafety, r.Id, r.File));
@@ -129,7 +135,7 @@ internal static class DirectoryScanner
             return NameRelation.SameName;
         if (LacksSecret(context, file))
             return NameRelation.WithoutSecret;
-        if (context.Options.Collection is not null && HasOtherSecret(file, metadata))
+        if (context.Options.Collection is not null && HasOtherSecret(context, file, metadata))
             return NameRelation.OtherSecret;
         if (MayHaveOtherSignature(context, file, metadata))
             return NameRelation.OtherSignature;
@@ -163,8 +169,8 @@ internal static class DirectoryScanner
         if (context.Variants is null || file.Name != metadata.Name || file.Label == nameof(NoOp))
             return false;
         return file.KeyFingerprint == metadata.KeyFingerprint
-            ? file.Name is not null || file.Label == metadata.Label
-            : context.HostedId is not null && file.Label == metadata.Label;
+            ? file.Name is not null || context.HasLabel(file.Label)
+            : context.HostedId is not null && context.HasLabel(file.Label);
     }
 
     /// <summary>Compares the names. An application's group has a second fingerprint, which survives a change of its key or its options.</summary>
@@ -176,8 +182,8 @@ internal static class DirectoryScanner
     private static bool LacksSecret(GroupContext context, GroupFile file) =>
         context.Definition.FamilyWithoutSecret is { } family && file.DefinitionFingerprint == $"{family}";
 
-    private static bool HasOtherSecret(GroupFile file, GroupFile metadata) =>
-        file.Name == metadata.Name && file.Label == metadata.Label && file.KeyFingerprint != metadata.KeyFingerprint;
+    private static bool HasOtherSecret(GroupContext context, GroupFile file, GroupFile metadata) =>
+        file.Name == metadata.Name && file.KeyFingerprint != metadata.KeyFingerprint && context.HasLabel(file.Label);
 
     /// <summary>Whether a directory holds the group with the given id, in any safety mode.</summary>
     private static bool IsSameGroup(GroupId idWithoutSafety, GroupId storedId, GroupFile file) =>

@@ -141,6 +141,11 @@ public sealed class BootstrapCoreTests
         ("old data, while members connect", With(Convertible with { AreAllMembersConnected = false }), BootstrapCause.AwaitsConversion),
         ("old data and an absent former member", With(Convertible with { FormerMembers = [D] }), BootstrapCause.AwaitsConversion),
         ("old data after the rejoin timeout", With(Convertible with { FormerMembers = [D], Elapsed = View.RejoinTimeout }), BootstrapCause.Converts),
+        ("old data that includes a peer's", With(Convertible with { Announcements = [new(Announce(B).Group with { ConversionSourceEnd = At(4) })] }), BootstrapCause.Converts),
+        ("old data that lacks a peer's",
+            With(Convertible with { Announcements = [new(Announce(B).Group with { ConversionSourceEnd = new(default, new(9)) })] }), BootstrapCause.SourcesDiffer),
+        ("old data that a peer finds unmerged", With(Convertible with { Announcements = [Announce(B, Voter | GroupStateFlags.Unmerged)] }), BootstrapCause.AwaitsMerge),
+        ("old data that is being merged", With(Convertible) with { IsRunningSource = true }, BootstrapCause.AwaitsMerge),
         ("later old data on a peer",
             With(Convertible with { Announcements = [new(Announce(B).Group with { ConversionSourceEnd = At(6) })] }), BootstrapCause.AwaitsConversion),
     ];

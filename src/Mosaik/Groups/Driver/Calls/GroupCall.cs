@@ -1,5 +1,7 @@
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Calls;
@@ -17,6 +19,33 @@ internal abstract class GroupCall
     /// </summary>
     public RetriedCall? Retry { get; protected set; }
 
+    /// <summary>The format of the application's values in the call; null if it has none. Set before the call is queued.</summary>
+    public DatumFormat? Format { get; set; }
+
+    private bool HasFailedConversion { get; set; }
+
+    /// <summary>
+    /// Serializes the call again if its group has adopted another format. Such a call has reached no leader, because only a member without
+    /// data changes its format. Returns false if the call has failed.
+    /// </summary>
+    public bool TryConvert(FormatSwitch? formats)
+    {
+        if (formats is null || Format is not { } from || from.IsPostcard == formats.Format.IsPostcard)
+            return true;
+        try
+        {
+            Convert(payload => formats.Convert(payload, isQuery: CommandCount == 0));
+            Format = formats.Format;
+            return true;
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            HasFailedConversion = true;
+            Fail(error);
+            return false;
+        }
+    }
+
     /// <summary>Starts the call. Runs on the group's event loop.</summary>
     public abstract void Start(GroupDriver driver);
 
@@ -25,12 +54,14 @@ internal abstract class GroupCall
     /// <summary>Fails the call because the node did not come online (receive the group's state) in time.</summary>
     public virtual void FailWithTimeout() => throw new NotSupportedException("Only local queries wait for the node to come online.");
 
+    protected virtual void Convert(Converter<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> convert) => throw new NotSupportedException("The call is not serialized.");
+
     /// <summary>The retry state of a call. Retries stop when the caller cancels the call.</summary>
     protected class CancelableRetry(
         GroupCall call, ReadOnlyMemory<byte>[] payload, TimeSpan now, RetrySettings settings, CancellationToken cancellationToken)
         : RetriedCall(call, payload, now, settings)
     {
-        public override bool IsAbandoned => cancellationToken.IsCancellationRequested;
+        public override bool IsAbandoned => cancellationToken.IsCancellationRequested || ((GroupCall)Token).HasFailedConversion;
     }
 }
 
@@ -66,6 +97,7 @@ internal class CommandCall(ReadOnlyMemory<byte>[] commands, long bytes, SubmitMo
     /// </summary>
     public void EnableRetries(RetrySettings settings, TimeSpan now, DeduplicatedCall? deduplicatedCall, CancellationToken cancellationToken)
     {
+        Format ??= settings.Format;
         if (settings.Timeout == TimeSpan.Zero)
             return;
         Retry = deduplicatedCall is null
@@ -79,10 +111,16 @@ internal class CommandCall(ReadOnlyMemory<byte>[] commands, long bytes, SubmitMo
     public void ReleaseCommands()
     {
         _commands = [];
-        Retry?.ReleasePayload();
+        Retry?.ReplacePayload([]);
     }
 
     public override void Fail(Exception error) => Result.TrySetException(error);
+
+    protected override void Convert(Converter<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> convert)
+    {
+        _commands = Array.ConvertAll(_commands, convert);
+        Retry?.ReplacePayload(_commands);
+    }
 
     /// <summary>
     /// Retries a call that has a unique id. The group remembers recent ids, and applies each only once. A retry is therefore safe until the
@@ -123,7 +161,7 @@ internal sealed class ReplyCall<TReply>(ReadOnlyMemory<byte>[] commands, long by
 /// </summary>
 internal sealed class StrongQueryCall(ReadOnlyMemory<byte> query, TaskScheduler scheduler) : GroupCall
 {
-    public ReadOnlyMemory<byte> Query => query;
+    public ReadOnlyMemory<byte> Query { get; private set; } = query;
 
     /// <summary>The part of the query that the release of the answering leader does not know, or null. Set before <see cref="Result"/>.</summary>
     public string? PartUnknownToLeader { get; set; }
@@ -131,11 +169,17 @@ internal sealed class StrongQueryCall(ReadOnlyMemory<byte> query, TaskScheduler 
     public CallResult<QueryCompletion> Result { get; } = new(scheduler);
 
     public void EnableRetries(RetrySettings settings, TimeSpan now, CancellationToken cancellationToken) =>
-        Retry = new CancelableRetry(this, [query], now, settings, cancellationToken);
+        Retry = new CancelableRetry(this, [Query], now, settings, cancellationToken);
 
     public override void Start(GroupDriver driver) => driver.SubmitQuery(this);
 
     public override void Fail(Exception error) => Result.TrySetException(error);
+
+    protected override void Convert(Converter<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> convert)
+    {
+        Query = convert(Query);
+        Retry?.ReplacePayload([Query]);
+    }
 }
 
 /// <summary>A weak query, which is answered from this node's own state machine.</summary>

@@ -49,6 +49,8 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     {
         _core = core;
         _retrier.Attach(core, effects, keepsHistory);
+        foreach (var call in _pendingCalls)
+            _ = call.TryConvert(context.FormatSwitch); // the retrier drops a call that has failed
     }
 
     /// <summary>Returns the next time at which paused commands may be submitted or a waiting call may time out.</summary>
@@ -72,7 +74,13 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         Queue.IgnoresLimits = _retrier.WaitsIndefinitely; // a call without a timeout may never free its capacity, and must not block others
         Queue.DequeueBatch(_dequeuedCalls, MaxCallsPerStep, areCommandsPaused);
         foreach (var call in _dequeuedCalls)
-            call.Start(driver);
+        {
+            if (call.TryConvert(context.FormatSwitch))
+                call.Start(driver);
+            else
+                Queue.ReleaseCapacity(call.CommandCount, call.CommandBytes);
+        }
+
         _dequeuedCalls.Clear();
         _deferredQueries.FailExpired(context.Now);
     }

@@ -52,6 +52,8 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             HoldsDirectory = context.DirectoryLock is { IsHeld: true },
             ClusterIdSource = isNew && !cluster.AllowsBootstrap(context.RequiresQuorum, context.IsPersisted) ? cluster.IdSource : null,
             IsAwaitingTurn = Pacer.IsWaiting,
+            CanMerge = context.Options.RunConversionSource is not null,
+            IsRunningSource = definitions.IsRunningSource,
         };
         if (facts.IsNewWithoutQuorum)
         {

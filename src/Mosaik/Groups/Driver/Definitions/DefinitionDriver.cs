@@ -15,13 +15,14 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// <para>2. Announce: publishes the group's state in this node's peer entry, which discovery gossips to all nodes.</para>
 /// </remarks>
 /// <param name="context">The group's options and current id.</param>
-/// <param name="registration">The group's record in the node's list of open groups. It holds the definition.</param>
-internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistration registration)
+/// <param name="registration">The group's record in the node's list of open groups.</param>
+/// <param name="conversion">Merges the data from the time without a quorum.</param>
+internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistration registration, ConversionDriver conversion)
 {
-    private readonly DefinitionResolver _resolver = new(registration.Definition, registration);
-    private readonly StoredGroupTracker _storedGroups = new(registration.Definition);
-    private (long PeersVersion, int SiblingOpenCount, LocalProgress Progress, bool IsStarted)? _lastInputs; // Resolve skips unchanged inputs
-    private (bool IsListed, GroupStateFlags Flags, ResolvedGroup Group)? _lastAnnouncement;
+    private readonly DefinitionResolver _resolver = new(context.Definition, registration);
+    private readonly StoredGroupTracker _storedGroups = new(context.Definition);
+    private (long PeersVersion, int SiblingOpenCount, LocalProgress Progress, bool IsStarted, DatumFormat? BackupFormat)? _lastInputs; // Resolve skips unchanged inputs
+    private (bool IsListed, GroupStateFlags Flags, ResolvedGroup Group, (LogCursor, ulong)? MergePosition)? _lastAnnouncement;
     private GroupSuspension? _clusterMismatch;
     private List<DiscoveredGroup> _suspendedPeers = []; // already reported
     private bool _hasFollowedWriters;
@@ -34,6 +35,11 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     public List<DiscoveredGroup> PeerGroups { get; private set; } = [];
 
     public ResolvedGroup Resolution => _resolver.Current;
+
+    /// <summary>The format to which the member must change before it can be resolved, or null.</summary>
+    public DatumFormat? RequiredFormat { get; private set; }
+
+    public bool IsRunningSource => conversion.IsRunningSource;
 
     /// <summary>The conflict with another definition or cluster; null if there is none.</summary>
     public GroupSuspension? Conflict { get => _clusterMismatch ?? field; private set; }
@@ -63,7 +69,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         if (Resolution.Id == context.GroupId || !context.NodeContext.Definitions.TryChangeId(registration, Resolution.Id))
             return;
         context.ChangeGroupId(Resolution.Id, Resolution.Safety);
-        if (Resolution.Id != registration.Definition.Id)
+        if (Resolution.Id != context.Definition.Id)
             DefinitionsLog.AdoptedExistingSettings(context.Logger, context.GroupId, context.Options.Safety.SettingValue, context.Safety.SettingValue);
     }
 
@@ -83,13 +89,14 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         var isBootstrapped = context.RequiresQuorum ? core.Voters.Count > 0 : hasEntries || !core.Term.IsZero;
         var flags = FlagIf(isBootstrapped, GroupStateFlags.Bootstrapped)
             | FlagIf(isStored && hasEntries, GroupStateFlags.Stored)
+            | conversion.Flags
             | FlagIf(context.Statistics.IsLagging, GroupStateFlags.Lagging)
             | FlagIf(mayRestore && !isBootstrapped && core.CanVote, GroupStateFlags.AwaitsRestore)
             | FlagIf(!context.RequiresQuorum || core.CanVote, GroupStateFlags.Voter);
         if (!hasEntries && context.Options.Follower is not null)
             flags = GroupStateFlags.None; // the guess of a reader that started first must not suspend writers with other settings
         var isListed = !context.IsSuspended; // whether the peer entry names this node as a member
-        var announcement = (isListed, flags, Resolution);
+        var announcement = (isListed, flags, Resolution, conversion.Position);
         if (announcement == _lastAnnouncement)
             return;
         _lastAnnouncement = announcement;
@@ -113,7 +120,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     private DiscoveredGroup? CreateAnnouncement(GroupStateFlags flags)
     {
         const GroupStateFlags OnDisk = GroupStateFlags.Bootstrapped | GroupStateFlags.Stored;
-        var localGroup = new DiscoveredGroup(context.GroupId, context.Safety, flags) { Description = registration.Definition.Description };
+        var localGroup = new DiscoveredGroup(context.GroupId, context.Safety, flags) { Description = context.Definition.Description };
 
         // If the scan has found a conflict, its list also includes this group, provided that this group is on disk.
         var storedGroup = Scan?.ConflictingGroups.FirstOrDefault(s => s.Id == localGroup.Id && s.HasFlags(OnDisk));
@@ -122,8 +129,13 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         if (!context.IsSuspended)
         {
             // Until the group exists, tell the peers where this node's conversion source ends, so that the most recent source is chosen.
-            var sourceEnd = flags.HasFlag(GroupStateFlags.Bootstrapped) ? null : Resolution.ConversionSource?.ConversionSourceEnd;
-            return ApplyOptions(context.Options, localGroup with { ConversionSourceEnd = sourceEnd }, flags);
+            if (!flags.HasFlag(GroupStateFlags.Bootstrapped) && Resolution.ConversionSource is { ConversionSourceEnd: { } storedEnd } source)
+            {
+                var (end, origin) = conversion.Position ?? (storedEnd, source.ConversionOrigin);
+                localGroup = localGroup with { ConversionSourceEnd = end, ConversionOrigin = origin };
+            }
+
+            return ApplyOptions(context.Options, localGroup, flags);
         }
 
         // Announce stored data even while suspended. A replica with an empty disk must learn that the data exists, even if no node is
@@ -142,7 +154,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         if (progress == LocalProgress.HasEntries || context.Options.Follower is not { } follower)
             return false;
         var localGroups = context.NodeContext.Definitions.FindLocalSiblings(registration);
-        return WriterDefinitions.Choose(registration.Definition, Scan?.ConflictingGroups ?? [], [.. PeerGroups, .. localGroups]) is { } group
+        return WriterDefinitions.Choose(context.Definition, Scan?.ConflictingGroups ?? [], [.. PeerGroups, .. localGroups]) is { } group
             && follower.TryFollow(group);
     }
 
@@ -152,7 +164,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         foreach (var group in suspended.Except(_suspendedPeers))
         {
             var theirs = ConflictText.DescribeSettings(group.Description, group.Safety);
-            var ours = ConflictText.DescribeSettings(registration.Definition.Description, context.Safety);
+            var ours = ConflictText.DescribeSettings(context.Definition.Description, context.Safety);
             DefinitionsLog.PeerSuspendedByConflict(
                 context.Logger, context.GroupId, group.Peer.GetValueOrDefault(), theirs, ours == theirs ? "another key or other options" : ours);
         }
@@ -164,14 +176,14 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     private bool RunsSideBySideOnPeer(DiscoveredGroup stored) =>
         stored.IsEarlierDefinition
         && PeerGroups.Exists(group => group is { Peer: { } peer } && group.HasFlags(GroupStateFlags.Bootstrapped)
-            && registration.Definition.MatchesIgnoringSafety(group) && context.NodeContext.Definitions.PeerDefinitionCache.IsMember(peer, stored.Id));
+            && context.Definition.MatchesIgnoringSafety(group) && context.NodeContext.Definitions.PeerDefinitionCache.IsMember(peer, stored.Id));
 
     /// <summary>Returns the peers' groups that have this group's key and signature, but another family. A host's family already includes them.</summary>
     private List<DiscoveredGroup> FindOtherFamiliesOnPeers(bool isNew)
     {
         if (context is not { Variants: { } variants, Options.IsHosted: false })
             return [];
-        var (definition, peers) = (registration.Definition, context.NodeContext.Definitions.PeerDefinitionCache);
+        var (definition, peers) = (context.Definition, context.NodeContext.Definitions.PeerDefinitionCache);
 
         // Other options only keep a new group from starting empty. Groups that both exist may share their key on purpose.
         _otherOptions = !isNew ? null : _otherOptions ?? [.. variants.Enumerate().Select(static variant => variant.Family).Distinct().Where(family => family != definition.Family)];
@@ -196,7 +208,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         var unopened = related.FindAll(group => group.HasFlags(GroupStateFlags.Bootstrapped)
             && !PeerGroups.Exists(own => own.Peer == group.Peer && own.Id == context.GroupId));
         context.UnopenedData.Track(DataPlace.Peer, () => NameCore.Decide(
-            registration.Definition.AllowsEmptyStart, unopened.Where(group => !registration.WasOpen(group.Id)).Select(static group => group.Record).OfType<NameRecord>()));
+            context.Definition.AllowsEmptyStart, unopened.Where(group => !registration.WasOpen(group.Id)).Select(static group => group.Record).OfType<NameRecord>()));
     }
 
     // Until the member is started, the progress does not reflect its directory.
@@ -206,13 +218,13 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         if (progress == LocalProgress.None)
             context.NodeContext.Cluster.Refresh(); // refresh now, because catalog notifications reach the groups with a delay
         _clusterMismatch = context.NodeContext.Cluster.MismatchSuspension;
-        var inputs = (peers.Version, registration.SiblingOpenCount, progress, isStarted);
+        var inputs = (peers.Version, registration.SiblingOpenCount, progress, isStarted, context.FormatSwitch?.BackupFormat);
         if (inputs == _lastInputs || context.Options.DisablesExtensions)
             return;
         _lastInputs = inputs;
 
         // Some peers list only group ids, without definitions. Their siblings are inferred by computing the ids that a sibling could have.
-        PeerGroups = peers.Find(registration.Definition, includeInferred: progress == LocalProgress.None || Conflict is not null);
+        PeerGroups = peers.Find(context.Definition, includeInferred: progress == LocalProgress.None || Conflict is not null);
         if (progress == LocalProgress.None) // this member is still empty, so look further for existing data
         {
             if (context.Options.Safety is Safety.MajorityProfile)
@@ -220,9 +232,13 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
 
             // Siblings are found by their shared Family id. Giving a collection a secret changes that id, but other replicas may still store
             // the data without the secret.
-            if (registration.Definition.FamilyWithoutSecret is { } family && IsConflict(NameRelation.WithoutSecret))
-                PeerGroups = [.. PeerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
+            if (context.Definition.FamilyWithoutSecret is { } family && IsConflict(NameRelation.WithoutSecret))
+                PeerGroups = [.. PeerGroups, .. peers.Find(context.Definition with { Family = family }, includeInferred: false)];
         }
+
+        RequiredFormat = context.FormatSwitch?.FindRequiredFormat(progress, Scan?.ConflictingGroups ?? [], PeerGroups, registration);
+        if (RequiredFormat is not null)
+            return; // the member restarts
 
         _hasFollowedWriters = _hasFollowedWriters || TryFollowWriters(progress);
         if (_hasFollowedWriters)
@@ -244,9 +260,9 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         if (current.Conflict is not null)
             context.NodeContext.Definitions.OnConflict(registration);
         Conflict = current.Conflict is { } sibling
-            ? ConflictText.CreateSuspension(registration.Definition, sibling, context.Options.ConflictFix)
+            ? ConflictText.CreateSuspension(context.Definition, sibling, context.Options.ConflictFix)
             : null;
 
-        bool IsConflict(NameRelation relation) => registration.Definition.Judge(relation) == NameAnswer.Conflict;
+        bool IsConflict(NameRelation relation) => context.Definition.Judge(relation) == NameAnswer.Conflict;
     }
 }

@@ -54,6 +54,9 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     /// <summary>The decoded announcements of the other nodes.</summary>
     public PeerDefinitions PeerDefinitionCache { get; } = new();
 
+    /// <summary>The groups that the data directory had when the node started, by family.</summary>
+    public ILookup<UniqueId, DiscoveredGroup>? StoredAtStart { get; set; }
+
     /// <summary>Limits concurrent elections and handshakes, and detects a burst: a period in which many groups are starting.</summary>
     public NodePacing Pacing { get; } = new(discovery.Driver.Node.Id, time);
 
@@ -88,10 +91,26 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             return _byCurrentId.GetValueOrDefault(id)?.Driver;
     }
 
+    public GroupId? FindConfiguredId(GroupId currentId)
+    {
+        lock (_lock)
+            return _byCurrentId.GetValueOrDefault(currentId)?.Definition.Id;
+    }
+
     public bool IsOpen(UniqueId family)
     {
         lock (_lock)
             return _byFamily.ContainsKey(family);
+    }
+
+    /// <summary>Returns the groups of a name that this node has open, as they were configured, or had stored when it started.</summary>
+    public List<DiscoveredGroup> FindLocalGroups(UniqueId family)
+    {
+        lock (_lock)
+        {
+            var open = (_byFamily.GetValueOrDefault(family) ?? []).Select(static group => group.Definition);
+            return [.. open.Select(static group => new DiscoveredGroup(group.Id, group.Safety, GroupStateFlags.None)), .. StoredAtStart?[family] ?? []];
+        }
     }
 
     /// <summary>Returns the announcements of this node's other open groups with the same name.</summary>
@@ -108,7 +127,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     public List<GroupId> GetOpenedIdsWithoutSafety()
     {
         lock (_lock)
-            return [.. _byConfiguredId.Values.Select(static group => group.Definition.IdWithoutSafety), .. _previouslyOpenIds.Values];
+            return [.. _byConfiguredId.Values.Select(static group => group.IdWithoutSafety), .. _previouslyOpenIds.Values];
     }
 
     /// <summary>Announces a closed group, unless a group of the same family is open or <see cref="MaxClosedGroups"/> has been reached.</summary>
@@ -198,7 +217,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             family.Remove(registration);
             if (family.Count == 0)
                 _byFamily.Remove(registration.Definition.Family);
-            if (!registration.FollowsWriters && _previouslyOpenIds.TryAdd(registration.Id, registration.Definition.IdWithoutSafety))
+            if (!registration.FollowsWriters && _previouslyOpenIds.TryAdd(registration.Id, registration.IdWithoutSafety))
                 _previouslyOpenIdQueue.Enqueue(registration.Id);
             if (_previouslyOpenIdQueue.Count > MaxPreviouslyOpenIds)
                 _previouslyOpenIds.Remove(_previouslyOpenIdQueue.Dequeue());

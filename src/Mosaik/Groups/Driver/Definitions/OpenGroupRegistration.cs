@@ -10,6 +10,9 @@ internal sealed class OpenGroupRegistration(DefinitionRegistry registry, GroupDe
 
     public GroupDefinition Definition => definition;
 
+    /// <summary>The id without the safety mode in the format that the group uses, which may not be the format of <see cref="Definition"/>.</summary>
+    public GroupId IdWithoutSafety => (Driver?.Context.Definition ?? definition).IdWithoutSafety;
+
     /// <summary>The group's driver, or null while the driver is being created.</summary>
     public GroupDriver? Driver { get; set; }
 
@@ -39,8 +42,11 @@ internal sealed class OpenGroupRegistration(DefinitionRegistry registry, GroupDe
         Driver?.Loop.Wake();
     }
 
-    // IsOpen and WasOpen consider only this node's other groups.
-    public bool IsOpen(GroupId id) => registry.IsOpenByOther(this, id);
+    /// <summary>The id under which this group runs its own conversion source. The application has not opened that group.</summary>
+    public GroupId? ConversionSourceId { get; set; }
 
-    public bool WasOpen(GroupId id) => registry.WasOpenByOther(this, id);
+    // IsOpen and WasOpen consider only this node's other groups.
+    public bool IsOpen(GroupId id) => id != ConversionSourceId && registry.IsOpenByOther(this, id);
+
+    public bool WasOpen(GroupId id) => id != ConversionSourceId && registry.WasOpenByOther(this, id);
 }

@@ -15,8 +15,14 @@ internal enum BootstrapCause
     UnsupportedPeer,
     ExistsElsewhere,
 
+    /// <summary>The members' data from the time without a quorum differs, as another member has found, or is being merged.</summary>
+    AwaitsMerge,
+
     /// <summary>Data from the time without a quorum exists, and this member cannot convert it now.</summary>
     AwaitsConversion,
+
+    /// <summary>This member has the latest data from the time without a quorum, but lacks writes that another member has.</summary>
+    SourcesDiffer,
 
     Converts,
 

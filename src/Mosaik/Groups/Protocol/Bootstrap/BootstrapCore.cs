@@ -159,10 +159,15 @@ internal sealed class BootstrapCore
     /// <summary>Chooses the voter with the latest conversion source, which converts it into the initial state of the group.</summary>
     private BootstrapDecision DecideConversion(List<DiscoveredGroup> members)
     {
+        if (_facts.IsRunningSource || members.Exists(static member => member.HasFlags(GroupStateFlags.Unmerged)))
+            return AwaitMerge(BootstrapCause.AwaitsMerge);
         if (_view.ConnectedVoters.Count + 1 < RequiredVoters)
             return new(BootstrapCause.AwaitsConversion);
         if ((DescribeBusyPeer() ?? DescribeMissingVoters(GetExpectedVoters(members), needsConversion: true)) is { } obstacle)
             return new(BootstrapCause.AwaitsConversion, obstacle);
+
+        if (HasLatestConversionSource(members) && _view.Group.ConversionSource is { } source && !members.TrueForAll(other => ConversionRule.Contains(source, other)))
+            return AwaitMerge(BootstrapCause.SourcesDiffer);
 
         // A member with entries is receiving the result of another node's conversion.
         var mayConvert = _facts.Origin.AllowsBootstrap && _facts.Progress != LocalProgress.HasEntries
@@ -171,6 +176,12 @@ internal sealed class BootstrapCore
             mayConvert && HasLatestConversionSource(members) ? BootstrapCause.Converts : BootstrapCause.AwaitsConversion,
             "the replica with the latest data from the time without Replicas is converting it");
     }
+
+    private BootstrapDecision AwaitMerge(BootstrapCause cause) => new(cause, _facts.CanMerge
+        ? "the replicas are merging their different data from the time without Replicas"
+        : "the replicas have different commands from the time without Replicas, which a state machine cannot merge; start them with "
+            + "Safety.Available on this group until all are online, which rolls one side back unless it has ReexecuteLostCommands, or delete "
+            + $"the directory groups/{_view.Definition.IdWithoutSafety} on the replicas whose commands may be lost");
 
     /// <summary>
     /// Chooses the one voter that restores the group. A restore has no election in which a member with data could object, so all known

@@ -29,6 +29,12 @@ internal readonly record struct BootstrapFacts
     /// </summary>
     public string? ClusterIdSource { get; init; }
 
+    /// <summary>Whether the group can merge conversion sources that differ, as a collection can.</summary>
+    public bool CanMerge { get; init; }
+
+    /// <summary>Whether the member runs its conversion source for such a merge.</summary>
+    public bool IsRunningSource { get; init; }
+
     /// <summary>Whether the node is creating many groups, and other groups campaign first.</summary>
     public bool IsAwaitingTurn { get; init; }
 

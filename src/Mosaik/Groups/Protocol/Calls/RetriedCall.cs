@@ -57,7 +57,7 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     /// <summary>The time at which the call stops waiting for a leader and fails.</summary>
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
 
-    public void ReleasePayload() => _payload = [];
+    public void ReplacePayload(ReadOnlyMemory<byte>[] payload) => _payload = payload;
 
     /// <summary>Serializes the commands again before a retry, so that a batch can omit canceled operations.</summary>
     public void RebuildPayload() => _payload = _rebuildPayload?.Invoke() ?? _payload;

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Calls;
 
@@ -16,6 +17,9 @@ namespace Mosaik.Groups.Protocol.Calls;
 internal readonly record struct RetrySettings(TimeSpan Timeout, RetryPolicy Policy, bool IsCumulative, Func<ReadOnlyMemory<byte>[]>? Rebuild = null)
 {
     public static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(15);
+
+    /// <summary>The format of the values in a collection's command, which is converted if the collection adopts another format while it waits.</summary>
+    public DatumFormat? Format { get; init; }
 
     /// <summary>
     /// Creates the settings for application-defined commands. Their semantics are unknown, so they are assumed to be cumulative.

@@ -14,7 +14,7 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// a 6-byte family key:</para>
 /// <code>
 /// cluster record (optional, first): reserved family key (0 = confirmed, 1 = only configured) | cluster ids | optional: has ClusterId
-/// group record: family key | flags | group id or its prefix | voter count | maximum member count | optional conversion source end | description
+/// group record: family key | flags | group id or its prefix | voter count | maximum member count | optional conversion source end | description | optional conversion origin
 /// </code>
 /// <para>A <i>conversion source</i> is a log from before the group required a quorum. It can become the group's initial state.</para>
 /// </summary>
@@ -31,7 +31,7 @@ internal static class DefinitionCodec
     private const int ClusterIdBytes = 16;
     private const byte ConfirmedClusterFamilyKey = 0, UnconfirmedClusterFamilyKey = 1;
     private const int AnnouncedFlagsMask = 63 // the flags from Bootstrapped to Suspended
-        | (int)(GroupStateFlags.Closed | GroupStateFlags.Lagging | GroupStateFlags.AwaitsRestore);
+        | (int)(GroupStateFlags.Closed | GroupStateFlags.Lagging | GroupStateFlags.AwaitsRestore | GroupStateFlags.Unmerged);
     private const int HasConversionSourceFlag = 64;
     private const int IsStrictFlag = 128; // Safety.Strict: the configuration lists the voters by id
     private const uint MaxVoters = 1 << 20;
@@ -164,9 +164,11 @@ internal static class DefinitionCodec
             sourceEnd.Write(ref writer);
 
         writer.WriteString(hasDescription ? group.Description : "");
+        if (group.ConversionOrigin != 0)
+            writer.WriteUInt64(group.ConversionOrigin);
     }
 
-    // Bytes after the description are ignored, so that later releases can add fields.
+    // Bytes after the last field are ignored, so that later releases can add fields.
     private static DiscoveredGroup? Read(ReadOnlySpan<byte> bytes, Dictionary<uint, GroupId> listedGroups)
     {
         var reader = new PostcardReader(bytes);
@@ -186,6 +188,7 @@ internal static class DefinitionCodec
         if (!reader.IsValid() || description.Any(char.IsControl))
             return null;
         var safety = (flags & IsStrictFlag) != 0 ? null : Safety.FromCounts((int)voters, (int)members);
-        return new DiscoveredGroup(id, safety, stateFlags) { ConversionSourceEnd = sourceEnd, Description = description };
+        var origin = sourceEnd is not null && reader.TryReadUInt64(out var number) ? number : 0;
+        return new DiscoveredGroup(id, safety, stateFlags) { ConversionSourceEnd = sourceEnd, ConversionOrigin = origin, Description = description };
     }
 }

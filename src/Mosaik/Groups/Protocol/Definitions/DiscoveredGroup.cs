@@ -21,6 +21,15 @@ internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFla
     /// </remarks>
     public LogCursor? ConversionSourceEnd { get; init; }
 
+    /// <summary>
+    /// Distinguishes conversion sources with the same end: the start of the lineage or, while the source runs, of its leader's id. It is 0
+    /// if it is unknown.
+    /// </summary>
+    public ulong ConversionOrigin { get; init; }
+
+    /// <summary>The last entry of each of the latest terms in the local conversion source. It is not announced.</summary>
+    public IReadOnlyList<LogCursor> ConversionTermEnds { get; init; } = [];
+
     /// <summary>Why the group competes with the local definition, if that is not its name; otherwise null. It is not announced.</summary>
     public NameRecord? Record { get; init; }
 
@@ -88,4 +97,7 @@ internal enum GroupStateFlags
 
     /// <summary>The holder has <c>RestoreFrom</c> and no data, and has not found that the group may start empty.</summary>
     AwaitsRestore = 4096,
+
+    /// <summary>The holder has the latest conversion source, but another holder's source has entries that it lacks.</summary>
+    Unmerged = 8192,
 }

@@ -34,6 +34,10 @@ internal sealed record GroupDefinition(GroupId IdWithoutSafety, UniqueId Family,
     /// <summary>Computes the <see cref="Family"/> of any other group from its id without the safety mode and the state machine's name.</summary>
     public static UniqueId GetGroupFamily(GroupId familyBaseId) => familyBaseId.Derive("group");
 
+    /// <summary>Returns the definition of the same name in another format.</summary>
+    public GroupDefinition WithBaseId(GroupId idWithoutSafety, string description) =>
+        new(idWithoutSafety, Family, Safety, description) { AllowsEmptyStart = AllowsEmptyStart, FamilyWithoutSecret = FamilyWithoutSecret };
+
     /// <inheritdoc cref="NameCore.Judge"/>
     public NameAnswer Judge(NameRelation relation) => NameCore.Judge(AllowsEmptyStart, relation);
 
