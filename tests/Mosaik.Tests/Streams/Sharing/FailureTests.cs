@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using Mosaik.Diagnostics;
+using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Streams;
 using Mosaik.Streams.Protocol.Sharing;
@@ -128,6 +129,32 @@ public sealed class FailureTests : IDisposable
         Assert.Contains(_world.Log.Lines, static line => line.Id == 3421);
         if (hasKey)
             _world.AssertAllInOrder(allowsRepeats: false);
+    });
+
+    [Fact]
+    public void An_unready_member_returns_its_keys_until_it_is_ready_or_alone() => _world.Run(async () =>
+    {
+        await _world.ProduceAsync();
+        var (ready, unready) = (await _world.JoinAsync(), await _world.JoinAsync());
+        var map = OpenWithoutQuorum();
+        Assert.Equal([ready], await GetServingAsync());
+        var findings = _world.Gateway.Streams.GetSharedSubscriptions().SelectMany(SharingHealth.Diagnose);
+        Assert.Contains("is not ready", Assert.Single(findings, static finding => finding.Code == "subscription-member-rests").Cause, StringComparison.Ordinal);
+        await map.DisposeAsync();
+        Assert.Equal(2, (await GetServingAsync()).Count);
+        _ = OpenWithoutQuorum();
+        Assert.Equal([ready], await GetServingAsync());
+        await ready.LeaveAsync();
+        Assert.Equal([unready], await GetServingAsync());
+        _world.AssertAllInOrder(allowsRepeats: false);
+
+        IAsyncDisposable OpenWithoutQuorum() => unready.Node.Collections.Map<int, int>("counts", new() { Safety = Safety.Majority(3) });
+
+        async Task<List<Member>> GetServingAsync()
+        {
+            await FeedAsync(seconds: 3, perSecond: 100);
+            return [.. _world.Handled[^DeviceCount..].Select(static h => h.Member).Distinct()];
+        }
     });
 
     [Fact]
