@@ -149,7 +149,7 @@ public sealed partial class Network
             BootstrapPeers = [.. _options.Discovery.BootstrapPeers, .. SeedsWithId.Select(static p => p.Known)],
         };
         var driver = new DiscoveryDriver(Local, options, _options.Random, meter, logger, gossip);
-        _discovery = new NetworkDiscovery(driver);
+        _discovery = new NetworkDiscovery(driver) { StaysOnMachine = _options.IsKeyGenerated || (_rendezvous is { } user && _options.Key == user.UserKey) };
         ConfigureInitialSync(driver.InitialSync);
         driver.Seeds.SearchesByName = _options.SearchesByName;
 

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Runtime.CompilerServices;
 using Mosaik.Discovery.Driver;
 using Mosaik.Discovery.Protocol;
@@ -30,6 +31,9 @@ public sealed class NetworkDiscovery
     public SignedPeerEntry Me => _driver.Local.Sign(_driver.WallMs);
 
     internal DiscoveryDriver Driver => _driver;
+
+    /// <summary>Whether the node listens only on loopback, with a key that no other host can have.</summary>
+    internal bool StaysOnMachine { get; init; }
 
     /// <summary>Adds tags to this node. Tags that it already has are ignored.</summary>
     /// <param name="tags">The tags to add.</param>
@@ -153,6 +157,7 @@ public sealed class NetworkDiscovery
     public ValueTask SyncWithAsync(EndpointAddress address, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(address);
+        ThrowIfBeyondMachine(address);
 
         // During startup, the node waits for this peer's catalog before it concludes that a group does not exist yet.
         if (address.Id != _driver.Node.Id)
@@ -167,7 +172,9 @@ public sealed class NetworkDiscovery
     public ValueTask DialAsync(IEnumerable<EndpointAddress> peers, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(peers);
-        return _driver.DialAsync([.. peers], cancellationToken);
+        EndpointAddress[] addresses = [.. peers];
+        Array.ForEach(addresses, ThrowIfBeyondMachine);
+        return _driver.DialAsync([.. addresses], cancellationToken);
     }
 
     /// <summary>Pings a peer to check that it is reachable. The catalog is not updated.</summary>
@@ -305,5 +312,16 @@ public sealed class NetworkDiscovery
     {
         var now = _driver.TimeProvider.GetUtcNow();
         return _driver.Local.Change(entry => change(entry, now));
+    }
+
+    /// <summary>Names the remedy, because the attempt would otherwise only time out.</summary>
+    private void ThrowIfBeyondMachine(EndpointAddress address)
+    {
+        if (StaysOnMachine && address.Addresses.Any() && !address.EndPoints.Any(static endPoint => IPAddress.IsLoopback(endPoint.Address)))
+        {
+            throw new MosaikConfigurationException(
+                "NetworkOptions.Key", $"is missing, so the node stays on its machine and cannot connect to {address}. Give all nodes the same Key, "
+                + "or set RustCompatible for a network with Rust nodes, and remove Reach.ThisMachine");
+        }
     }
 }

@@ -16,6 +16,7 @@ public sealed class HostedQueueRestoreTests : IDisposable
     public async Task A_hosted_worker_survives_a_restore_under_load()
     {
         var token = TestContext.Current.CancellationToken;
+        await File.WriteAllTextAsync(Path.Combine(_store.FullName, "mosaik-backup"), "", token); // marks the backup's volume
         using var host = Hosts.Build(
             static services => services.AddMosaik("shop", Hosts.FastShutdown)
                 .AddWorkQueue<int>("mails", static options => options with { WriteTimeout = BusyMachine.Timeout }).AddWorker<Sender>(),

@@ -16,6 +16,7 @@ public sealed class CopiedReminderTests : IDisposable
     [Fact]
     public async Task A_copy_starts_only_its_own_reminders_until_the_others_are_resumed()
     {
+        await File.WriteAllTextAsync(Path.Combine(_store.FullName, "mosaik-backup"), ""); // marks the backup's volume
         await RegisterAndListAsync("shop", "Backup", "old");
         Assert.Equal(["new"], await RegisterAndListAsync("staging", "RestoreFrom", "new"));
         Assert.Equal(["new", "old"], await RegisterAndListAsync("staging", "RestoreFrom", "new", resumes: true));

@@ -186,6 +186,19 @@ public sealed class DefaultsTests : IDisposable
     });
 
     [Fact]
+    public void A_node_that_stays_on_its_machine_names_the_remedy_for_a_remote_peer()
+    {
+        using var world = Worlds.CreateAsShipped();
+        world.Run(async () =>
+        {
+            var single = await world.StartAsync("shop", new NetworkOptions { Replicas = 1, Allow = Allowances.NoPersistence });
+            var remote = await world.StartAsync("shop");
+            var error = await Assert.ThrowsAsync<MosaikConfigurationException>(async () => await single.SyncWithAsync(remote.Local.Address));
+            Assert.Equal("NetworkOptions.Key", error.Property);
+        });
+    }
+
+    [Fact]
     public void Simulated_nodes_need_no_settings()
     {
         using var world = Worlds.CreateAsShipped();
