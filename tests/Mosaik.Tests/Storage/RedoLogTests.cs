@@ -137,6 +137,42 @@ public sealed class RedoLogTests : IDisposable
     });
 
     [Fact]
+    public void A_replica_heals_if_it_loses_the_redo_log_and_the_metadata_of_a_group() => _world.Run(async () =>
+    {
+        var hosts = await _world.StartAsync(3);
+        var (victim, maps) = (hosts[0], Array.ConvertAll(hosts, Open));
+        await _world.DiscoverAllAsync();
+        await maps[0].SetAsync(1, 1);
+        await _world.World.DelayAsync(5);
+        await _world.StopAsync(victim);
+        RedoFence.Set(victim.Disk!.Root);
+        TextFile.WriteText(victim.FolderOf(maps[0].GroupId), GroupFile.FileName, "corrupted");
+
+        await _world.StartAsync(victim);
+        var map = Open(victim);
+        await _world.DiscoverAllAsync();
+        await map.When.Online();
+        Assert.Equal(1, (await map.GetAsync(1)).Value);
+
+        static Map Open(StoredWorld.Host host) => host.Node.Collections.Map<int, int>("shared", new() { Safety = Safety.Majority(3) });
+    });
+
+    [Fact]
+    public void A_corrupted_segment_of_a_group_without_a_quorum_does_not_abort_the_repair() => _world.Run(async () =>
+    {
+        await _world.StartAsync(_host);
+        var map = _host.Node.Collections.Map<int, int>("local", new() { Safety = Safety.Available });
+        await map.SetAsync(1, 1);
+        await _world.StopAsync(_host);
+        RedoFence.Set(_disk.Root);
+        using (var file = _host.FolderOf(map.GroupId).OpenFile(JournalFiles.GetSegmentName(1)))
+            file.Write(0, "corrupted"u8);
+
+        await _world.StartAsync(_host);
+        Assert.True(AllowsRollback);
+    });
+
+    [Fact]
     public void Replay_leaves_deleted_replaced_and_truncated_groups_alone() => _world.Run(async () =>
     {
         await StartAndWriteAsync();

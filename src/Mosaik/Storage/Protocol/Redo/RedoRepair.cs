@@ -21,7 +21,7 @@ internal static class RedoRepair
         var groups = (
             from id in groupsDirectory.ListDirectories().Order(StringComparer.Ordinal)
             let disk = groupsDirectory.OpenDirectory(id)
-            let metadata = GroupFile.Read(disk)
+            let metadata = ReadMetadata(disk)
             where metadata is not null
             select (Id: id, Disk: disk, Metadata: metadata)).ToList();
 
@@ -39,12 +39,37 @@ internal static class RedoRepair
         return soleCopies;
     }
 
+    // A bad disk damages several files at once. If the metadata is among them, the file of the voters alone decides.
+    private static GroupFile? ReadMetadata(IDisk disk)
+    {
+        try
+        {
+            return GroupFile.Read(disk);
+        }
+        catch (IOException error) when (error is not JournalFormatException)
+        {
+            return new GroupFile(Label: "", Safety: "", KeyFingerprint: "");
+        }
+    }
+
+    private static bool IsSoleCopy(IDisk disk)
+    {
+        try
+        {
+            return DirectoryProbe.IsSoleCopy(disk);
+        }
+        catch (JournalDamagedException)
+        {
+            return false; // the group finds the same corruption when it opens its journal, and then heals or refuses it
+        }
+    }
+
     private static bool TryRepair(IDisk disk, GroupFile metadata, PeerId localId)
     {
         // Without a quorum, a member promises nothing about its disk, and gets a new incarnation at every start. It keeps its journal.
         var safety = Safety.TryParse(metadata.Safety);
         if (safety == Safety.Available)
-            return !DirectoryProbe.IsSoleCopy(disk);
+            return !IsSoleCopy(disk);
 
         // The group may have been resized, so its initial size counts only until its voters are recorded.
         var voters = VotersFile.Read(disk);
