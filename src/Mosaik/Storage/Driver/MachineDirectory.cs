@@ -22,7 +22,7 @@ internal sealed class MachineDirectory(string location, IDisk? simulatedRoot, Ne
     /// <summary>The location for the current user. Like the rendezvous directory, it ignores XDG_*, which often differs between a terminal and an IDE.</summary>
     public static string DefaultLocation => OperatingSystem.IsWindows()
         ? Path.Combine(GetFolder(Environment.SpecialFolder.LocalApplicationData), "mosaik-data")
-        : Path.Combine(GetFolder(Environment.SpecialFolder.UserProfile), ".local", "share", $"mosaik-{Uri.EscapeDataString(Environment.UserName)}");
+        : Path.Combine(GetFolder(Environment.SpecialFolder.UserProfile), ".local", "share", $"mosaik-{Uri.EscapeDataString(GetUserName())}");
 
     private string Prefix => $"{Convert.ToHexStringLower(network.AsSpan()[..16])}-";
 
@@ -95,6 +95,19 @@ internal sealed class MachineDirectory(string location, IDisk? simulatedRoot, Ne
     {
         foreach (var name in List().Where(static name => name.EndsWith(DeletedSuffix, StringComparison.Ordinal)))
             Directory.Delete(GetPath(name), recursive: true);
+    }
+
+    // Every node looks for its machine directory. An image without /etc/passwd is treated like one that does not list the user.
+    private static string GetUserName()
+    {
+        try
+        {
+            return Environment.UserName;
+        }
+        catch (IOException)
+        {
+            return "";
+        }
     }
 
     private static string GetFolder(Environment.SpecialFolder folder) => Environment.GetFolderPath(folder, Environment.SpecialFolderOption.DoNotVerify);

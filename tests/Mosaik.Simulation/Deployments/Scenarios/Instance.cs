@@ -33,7 +33,8 @@ internal sealed class Instance(ScenarioWorld world, int index)
 
     public string? ClusterId { get; set; }
 
-    public bool WaitsForPeers { get; set; } = true;
+    /// <summary>Whether it waits for its peers. Most scripts do not, because they bootstrap a second cluster behind a firewall.</summary>
+    public bool WaitsForPeers { get; set; }
 
     /// <summary>Whether a blocked link drops the probes of a port. Otherwise the firewall rejects them, so that the port seems closed.</summary>
     public bool HasSilentFirewall { get; set; }

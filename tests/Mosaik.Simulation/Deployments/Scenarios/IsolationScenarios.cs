@@ -59,7 +59,7 @@ internal static class IsolationScenarios
     /// <summary>A host that has not started is silent. Later, one replica stays away while the others restart.</summary>
     private static async Task StartSlowlyAsync(ScenarioWorld world)
     {
-        Instance[] all = [.. Enumerable.Range(0, 3).Select(_ => world.Create(static instance => instance.HasSilentFirewall = true))];
+        Instance[] all = [.. Enumerable.Range(0, 3).Select(_ => world.Create(static instance => instance.WaitsForPeers = instance.HasSilentFirewall = true))];
         world.Separate(all[..2], all[2..]);
         await world.StartAsync(all[..2]);
         await world.PassAsync(world.Random.Pick(0, 20, 90));
