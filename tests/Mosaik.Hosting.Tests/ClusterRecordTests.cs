@@ -148,8 +148,10 @@ public sealed class ClusterRecordTests : IDisposable
     private IHost Build(string? variable, params string[] settings)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new());
-        string[] all = ["Listen=127.0.0.1:0", "Key=a key that only the tests of records have", "Replicas=1", "Allow=TemporaryDirectory,NoPeers", $"DataDirectory={Volume}", .. settings];
-        builder.Configuration.AddInMemoryCollection(all.Select(static setting => setting.Split('=', 2)).ToDictionary(static s => $"Mosaik:{s[0]}", static s => (string?)s[1]));
+        string[] all =
+            ["Listen=127.0.0.1:0", "Key=a key that only the tests of records have", "Replicas=1", "Allow=TemporaryDirectory,NoPeers", $"DataDirectory={Volume}", .. settings];
+        builder.Configuration.AddInMemoryCollection(
+            all.Select(static setting => setting.Split('=', 2)).ToDictionary(static s => $"Mosaik:{s[0]}", static s => (string?)s[1]));
         builder.Configuration[ClusterRecords.Variable] = variable;
         builder.AddMosaikCluster("shop", Hosts.FastShutdown).AddMap<string, int>("stock");
         return builder.Build();

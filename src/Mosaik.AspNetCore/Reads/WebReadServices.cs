@@ -34,8 +34,10 @@ internal static class WebReadServices
             ServiceDescriptor.Singleton<IExceptionHandler>(CreateHandler),
             ServiceDescriptor.Singleton<IDeveloperPageExceptionFilter>(CreateHandler),
             ServiceDescriptor.Singleton<IProblemDetailsWriter>(new ErrorDiagnostics.DefaultResponseObserver()),
-            ServiceDescriptor.Singleton<IPostConfigureOptions<ExceptionHandlerOptions>>(new PostConfigureOptions<ExceptionHandlerOptions>(Options.DefaultName, ErrorDiagnostics.AddCallback)),
-            ServiceDescriptor.Singleton<IPostConfigureOptions<LoggerFilterOptions>>(new PostConfigureOptions<LoggerFilterOptions>(Options.DefaultName, ErrorDiagnostics.AddLogFilter)),
+            ServiceDescriptor.Singleton<IPostConfigureOptions<ExceptionHandlerOptions>>(
+                new PostConfigureOptions<ExceptionHandlerOptions>(Options.DefaultName, ErrorDiagnostics.AddCallback)),
+            ServiceDescriptor.Singleton<IPostConfigureOptions<LoggerFilterOptions>>(
+                new PostConfigureOptions<LoggerFilterOptions>(Options.DefaultName, ErrorDiagnostics.AddLogFilter)),
         ];
     }
 

@@ -19,7 +19,8 @@ internal sealed class ReadYourWritesRegistration(IServiceCollection services, Fu
 
     public static ReadYourWritesRegistration GetOrAdd(IServiceCollection services)
     {
-        if (services.FirstOrDefault(static service => service.ServiceType == typeof(ReadYourWritesRegistration))?.ImplementationInstance is ReadYourWritesRegistration existing)
+        var descriptor = services.FirstOrDefault(static service => service.ServiceType == typeof(ReadYourWritesRegistration));
+        if (descriptor?.ImplementationInstance is ReadYourWritesRegistration existing)
             return existing;
         var registration = new ReadYourWritesRegistration(services, CreateWebServices);
         services.AddSingleton(registration);

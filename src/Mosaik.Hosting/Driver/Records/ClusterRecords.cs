@@ -22,8 +22,13 @@ internal static class ClusterRecords
             return options with { ClusterId = options.ClusterId ?? file.Read(), Policy = options.Policy with { ClusterRecord = file } };
         }
 
-        if (configuration["KUBERNETES_SERVICE_HOST"] is not { Length: > 0 } host || !ushort.TryParse(configuration["KUBERNETES_SERVICE_PORT"], CultureInfo.InvariantCulture, out var port))
-            throw new MosaikConfigurationException(Variable, "names a ConfigMap, but this process does not run on Kubernetes. Set it to the path of a file, or remove it");
+        if (configuration["KUBERNETES_SERVICE_HOST"] is not { Length: > 0 } host
+            || !ushort.TryParse(configuration["KUBERNETES_SERVICE_PORT"], CultureInfo.InvariantCulture, out var port))
+        {
+            throw new MosaikConfigurationException(
+                Variable, "names a ConfigMap, but this process does not run on Kubernetes. Set it to the path of a file, or remove it");
+        }
+
         var configMap = new ConfigMapClusterRecord(place[ConfigMapPrefix.Length..], new UriBuilder(Uri.UriSchemeHttps, host, port).Uri, AccountDirectory);
         return options with { Policy = options.Policy with { ClusterRecord = configMap } };
     }

@@ -35,7 +35,8 @@ internal sealed class ConfigMapClusterRecord(string name, Uri apiServer, string 
 
             // Each id has its own field manager, so the server answers another id with a conflict, unless it is forced.
             var space = await ReadAsync("namespace").ConfigureAwait(false);
-            var url = new Uri(apiServer, $"/api/v1/namespaces/{space}/configmaps/{Uri.EscapeDataString(name)}?fieldManager=mosaik-{id}&force={(replaces ? "true" : "false")}");
+            var url = new Uri(
+                apiServer, $"/api/v1/namespaces/{space}/configmaps/{Uri.EscapeDataString(name)}?fieldManager=mosaik-{id}&force={(replaces ? "true" : "false")}");
             using var content = new StringContent(CreateManifest(id), new MediaTypeHeaderValue("application/apply-patch+yaml"));
             using var response = await client.PatchAsync(url, content, cancellationToken).ConfigureAwait(false);
             if (replaces || response.StatusCode != HttpStatusCode.Conflict)

@@ -1,4 +1,3 @@
-using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Discovery.Protocol.Entries;
@@ -14,7 +13,8 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// </summary>
 /// <remarks>
 /// The first leader of a quorum-based group generates the id. Several leaders may do so at once, so a cluster can have several ids. The
-/// operator or a <see cref="IClusterRecord"/> copies one into the configuration. A node then bootstraps nothing until that id is <i>confirmed</i>: found in its data directory
+/// operator or a <see cref="IClusterRecord"/> copies one into the configuration.
+/// A node then bootstraps nothing until that id is <i>confirmed</i>: found in its data directory
 /// or announced by a peer. A replica that cannot reach its cluster therefore never starts empty.
 /// Nodes gossip their cluster ids in the announcement that also describes their groups, which <c>context.Definitions</c> manages.
 /// </remarks>
