@@ -1,4 +1,3 @@
-using System.Text.Json.Serialization;
 using Mosaik.Primitives;
 
 namespace Mosaik.Simulation.Collections.Releases;
@@ -24,7 +23,7 @@ internal enum Tier
 /// <param name="Note">Identifies the write that set the last two members; null if there was none.</param>
 /// <param name="Limit">Has a constant default.</param>
 [WireName("Shop::Account")]
-internal sealed record Account(int Stamp, [property: JsonPropertyName("Name")] string Owner, long Points, Tier Tier, int? Note = null, int Limit = 5);
+internal sealed record Account(int Stamp, [FormerName("Name")] string Owner, long Points, Tier Tier, int? Note = null, int Limit = 5);
 
 /// <summary>The value type of release 1.</summary>
 [WireName("Shop::Account")]
