@@ -1,4 +1,3 @@
-using System.Text.RegularExpressions;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.Diagnostics;
 using Mosaik.Analyzers;
@@ -11,7 +10,7 @@ namespace Mosaik.Architecture.Tests;
 /// Mosaik's analyzer must report nothing in them.
 /// </summary>
 [Slow]
-public sealed class SnippetTests
+public sealed partial class SnippetTests
 {
     public static TheoryData<string> Documents
     {
