@@ -2,6 +2,7 @@ using Mosaik.Discovery.Driver;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Streams;
+using Mosaik.Streams.Driver.Sharing;
 using Mosaik.Waiting;
 
 namespace Mosaik;
@@ -177,8 +178,8 @@ public sealed partial class Network
         var timeout = hostTime ?? (_options.ShutdownTimeout == new NetworkOptions().ShutdownTimeout ? TimeSpan.MaxValue : _options.ShutdownTimeout);
         using var finishing = new Deadline(_options.TimeProvider, timeout, "Draining", cancellationToken: _abort.Token);
         using var leaving = new Deadline(_options.TimeProvider, hostTime + LateLeavingTime ?? TimeSpan.MaxValue, "Leaving", cancellationToken: _abort.Token);
-        var token = finishing.Token;
-        await WaitOrAbandonAsync(RunStep("shared subscriptions", () => streams.StopMembersAsync(token)), leaving.Token).ConfigureAwait(false);
+        var (wait, token) = (_hostTimeoutOfStreams?.MayBorrow == true ? FinishingWait.EvenIfVacant : FinishingWait.WhileServed, finishing.Token);
+        await WaitOrAbandonAsync(RunStep("shared subscriptions", () => streams.StopMembersAsync(wait, token)), leaving.Token).ConfigureAwait(false);
     }
 
     /// <summary>Returns by how much the final snapshots may extend <see cref="NetworkOptions.ShutdownTimeout"/>.</summary>

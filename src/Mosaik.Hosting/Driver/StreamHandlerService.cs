@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Mosaik.Primitives;
 using Mosaik.Streams;
+using Mosaik.Streams.Driver.Sharing;
 
 namespace Mosaik.Hosting.Driver;
 
@@ -98,7 +99,7 @@ internal sealed class StreamHandlerService<T, [DynamicallyAccessedMembers(Dynami
 
     /// <summary>Finishes the backlog while all services still run. A write ends that wait, because its writer stops only afterwards.</summary>
     private Task DrainAsync(CancellationToken cancellationToken) =>
-        OwnProducers?.FinishSharedAsync(endsAtWrite: true, cancellationToken) ?? base.StopAsync(cancellationToken);
+        OwnProducers?.FinishSharedAsync(FinishingWait.UntilWrite, cancellationToken) ?? base.StopAsync(cancellationToken);
 
     private async Task HandleAsync(StreamMessage<T> message, CancellationToken cancellationToken)
     {

@@ -1,5 +1,6 @@
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver;
+using Mosaik.Streams.Driver.Sharing;
 
 namespace Mosaik.Streams;
 
@@ -17,20 +18,20 @@ public sealed partial class NetworkStreams
         GetDrainingProducers().Exists(producer => producer.StreamId == stream || FormatMismatch.DifferOnlyInFormat(producer.StreamId, stream));
 
     /// <inheritdoc cref="ProducerDriver.FinishSharedAsync"/>
-    internal async Task<bool> FinishSharedAsync(bool endsAtWrite, CancellationToken cancellationToken) =>
-        (await Task.WhenAll(GetDrainingProducers().Select(producer => producer.FinishSharedAsync(endsAtWrite, cancellationToken))).ConfigureAwait(false)).Contains(true);
+    internal async Task<bool> FinishSharedAsync(FinishingWait wait, CancellationToken cancellationToken) =>
+        (await Task.WhenAll(GetDrainingProducers().Select(producer => producer.FinishSharedAsync(wait, cancellationToken))).ConfigureAwait(false)).Contains(true);
 
     /// <summary>Stops the members. Those of this node's own streams work until their producers have nothing left, or until the token is canceled.</summary>
-    internal async ValueTask StopMembersAsync(CancellationToken cancellationToken)
+    internal async ValueTask StopMembersAsync(FinishingWait wait, CancellationToken cancellationToken)
     {
         await Task.WhenAll(GetMembers().Where(member => !Produces(member.Stream)).Select(static member => member.LeaveAsync())).ConfigureAwait(false);
         var round = 0;
-        while (round < MaxFinishingRounds && await FinishSharedAsync(endsAtWrite: false, cancellationToken).ConfigureAwait(false))
+        while (round < MaxFinishingRounds && await FinishSharedAsync(wait, cancellationToken).ConfigureAwait(false))
             round++;
         if (round == MaxFinishingRounds)
         {
             _ = CloseProducersAsync(static producer => producer.SharedSubscriptions.Any(static state => state.UnfinishedCount > 0)); // StopAsync awaits them
-            await FinishSharedAsync(endsAtWrite: false, cancellationToken).ConfigureAwait(false);
+            await FinishSharedAsync(wait, cancellationToken).ConfigureAwait(false);
         }
 
         await Task.WhenAll(GetMembers().Select(static member => member.LeaveAsync())).ConfigureAwait(false);

@@ -11,18 +11,18 @@ internal sealed partial class ProducerDriver<T>
 {
     private MessagesLostException? _unflushedLoss; // of a forgotten subscription
 
-    public override async Task<bool> FinishSharedAsync(bool endsAtWrite, CancellationToken cancellationToken)
+    public override async Task<bool> FinishSharedAsync(FinishingWait wait, CancellationToken cancellationToken)
     {
-        List<(SharedSubscription Subscription, Completion Finished)> waits;
+        List<(SharingCore Core, Completion Finished)> waits;
         long acceptedCount;
         lock (_lock)
         {
             acceptedCount = _acceptedCount;
-            waits = [.. _shared.Where(static s => s.Core is { Count: > 0, Members.Count: > 0 }).Select(static s => (s, s.Drains.GetOrAddWaiter(s.Core.AcceptedCount)))];
+            waits = [.. _shared.Where(static s => s.Core.Count > 0).Select(static s => (s.Core, s.Drains.GetOrAddWaiter(s.Core.AcceptedCount)))];
         }
 
-        var results = await Task.WhenAll(waits.Select(wait => WaitWhileProgressingAsync(
-            wait.Finished.WaitAsync(CancellationToken.None).AsTask(), () => GetProgress(wait.Subscription.Core), hasFailed: () => IsFutile(wait.Subscription.Core)))).ConfigureAwait(false);
+        var results = await Task.WhenAll(waits.Select(item => WaitWhileProgressingAsync(
+            item.Finished.WaitAsync(CancellationToken.None).AsTask(), () => GetProgress(item.Core), hasFailed: () => IsFutile(item.Core)))).ConfigureAwait(false);
         return results.Contains(true);
 
         long GetProgress(SharingCore core)
@@ -34,7 +34,10 @@ internal sealed partial class ProducerDriver<T>
         bool IsFutile(SharingCore core)
         {
             lock (_lock)
-                return cancellationToken.IsCancellationRequested || core.Members.Count == 0 || (endsAtWrite && _acceptedCount != acceptedCount);
+            {
+                return cancellationToken.IsCancellationRequested || (core.Members.Count == 0 && wait != FinishingWait.EvenIfVacant)
+                    || (wait == FinishingWait.UntilWrite && _acceptedCount != acceptedCount);
+            }
         }
     }
 
@@ -97,7 +100,7 @@ internal sealed partial class ProducerDriver<T>
     /// <summary>Waits while the members make progress, gives up the messages that remain, and closes the members' links.</summary>
     private async Task DrainSharedAsync()
     {
-        await FinishSharedAsync(endsAtWrite: false, CancellationToken.None).ConfigureAwait(false);
+        await FinishSharedAsync(FinishingWait.WhileServed, CancellationToken.None).ConfigureAwait(false);
         OutgoingMember<T>[] links;
         lock (_lock)
         {

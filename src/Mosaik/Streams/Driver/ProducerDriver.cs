@@ -2,6 +2,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
+using Mosaik.Streams.Driver.Sharing;
 using Mosaik.Streams.Protocol;
 using Mosaik.Streams.Protocol.Sharing;
 
@@ -56,12 +57,12 @@ internal abstract class ProducerDriver(StreamId streamId, StreamId? alias, Type 
     public abstract bool IsBroadcast { get; }
 
     /// <summary>
-    /// Waits until the shared subscriptions that have members have finished their current messages, for as long as they make progress. Returns
+    /// Waits until the shared subscriptions have finished their current messages, for as long as they make progress. Returns
     /// whether any of them had messages and has finished them.
     /// </summary>
-    /// <param name="endsAtWrite">Whether a further write ends the wait.</param>
+    /// <param name="wait">What else ends the wait.</param>
     /// <param name="cancellationToken">Ends the wait, without an exception.</param>
-    public abstract Task<bool> FinishSharedAsync(bool endsAtWrite, CancellationToken cancellationToken);
+    public abstract Task<bool> FinishSharedAsync(FinishingWait wait, CancellationToken cancellationToken);
 
     /// <summary>Rejects further messages and consumers, and fails all waiting sends.</summary>
     public abstract void MarkClosed();

@@ -68,6 +68,41 @@ public sealed class FinishingTests : IDisposable
         Assert.Equal(10, _world.Sink.Reader.Count);
     });
 
+    [Theory]
+    [InlineData(10, 0), InlineData(30, 10)]
+    public void A_stopping_host_waits_for_a_restarting_member_within_its_time(int restartSeconds, int lostCount) => _world.Run(async () =>
+    {
+        await _world.ProduceAsync();
+        _world.World.Kill((await _world.JoinAsync()).Node);
+        await _world.WriteAsync(10);
+        _world.Gateway.SetHostTimeout(TimeSpan.FromSeconds(28), mayBorrow: true);
+        var stop = _world.Gateway.DisposeAsync().AsTask();
+        await _world.DelayAsync(restartSeconds);
+        Assert.Equal(lostCount > 0, stop.IsCompleted);
+        await _world.JoinAsync();
+        await stop;
+        Assert.Equal((10 - lostCount, lostCount), (_world.Handled.Count, _world.Sink.Reader.Count));
+    });
+
+    [Fact]
+    public void A_stopping_host_waits_for_a_slow_consumer_beyond_the_nodes_shutdown_timeout() => _world.Run(async () =>
+    {
+        var (gateway, reader) = (await _world.StartNodeAsync(), await _world.StartNodeAsync());
+        var producer = gateway.Streams.Produce("pages", new ProducerOptions<byte[]> { Lagging = LagPolicy.SlowProducer });
+        var consumer = reader.Streams.Consume("pages", new ConsumerOptions<byte[]> { QueueSize = 1 });
+        for (var i = 0; i < 400; i++)
+            await producer.WriteAsync(new byte[100_000]); // more than the transport buffers
+        gateway.SetHostTimeout(TimeSpan.FromSeconds(28), mayBorrow: true);
+        var stop = gateway.DisposeAsync().AsTask();
+        for (var i = 0; i < 400; i++, await _world.DelayAsync(0.05))
+        {
+            Assert.False(i == 120 && stop.IsCompleted);
+            await consumer.ReadAsync();
+        }
+
+        await stop;
+    });
+
     [Fact]
     public void A_stopping_node_finishes_a_second_stage_after_the_first_has_left() => _world.Run(async () =>
     {
