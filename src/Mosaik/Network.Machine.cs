@@ -44,7 +44,8 @@ public sealed partial class Network
                 nameof(options.AllowEmptyStart),
                 $"is not set, but \"{options.Collection?.Name ?? options.Name ?? definition.Description}\" would start empty beside its data in '{path}'. "
                 + "It was stored there before DataDirectory, Replicas, Key, Safety or IsStored was changed. To keep the data, undo that change, or copy "
-                + "the data with 'mosaik group export' and the collection's 'import' command, and set AllowEmptyStart. To delete it, run 'mosaik reset' with the network's name");
+                + "the data with 'mosaik group export' and the collection's 'import' command, and set AllowEmptyStart. "
+                + "To delete it, run 'mosaik reset' with the network's name");
         };
     }
 

@@ -12,7 +12,7 @@ internal static class MachineWriter
 
     public static async Task RunAsync(string name, long? first)
     {
-        await using var network = await Network.StartAsync(name, Reach.ThisMachine);
+        await using var network = await Network.StartAsync(name);
         await using var numbers = network.Collections.Vec<long>("numbers");
         if (first is not { } last)
         {

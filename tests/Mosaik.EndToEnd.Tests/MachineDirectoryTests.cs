@@ -17,7 +17,7 @@ public sealed class MachineDirectoryTests : IAsyncDisposable
     public MachineDirectoryTests() => Assert.SkipWhen(
         OperatingSystem.IsWindows() && Environment.GetEnvironmentVariable("WINEPREFIX") is null, "Windows cannot give a process another home directory.");
 
-    private Dictionary<string, string> Variables => new(StringComparer.Ordinal) { ["HOME"] = _home.FullName };
+    private Dictionary<string, string> Variables => new(StringComparer.Ordinal) { ["HOME"] = _home.FullName, [ToolCall.RustCompatibleVariable] = "false" };
 
     public async ValueTask DisposeAsync()
     {
@@ -63,9 +63,10 @@ public sealed class MachineDirectoryTests : IAsyncDisposable
         await WriteAsync(writer, 1);
         await writer.ErrorsContainAsync("stores its data in");
         var path = writer.Errors.Split('\'')[1];
-        string[] network = ["--network", _name, "--reach", "this-machine"];
+        string[] network = ["--network", _name];
         await RunToolAsync(0, ["status", .. network]);
         await RunToolAsync(0, ["vec", "push", "numbers", "7", .. network]);
+        Assert.Equal("1000001\n7", (await RunToolAsync(0, ["vec", "dump", "numbers", .. network])).Output.ReplaceLineEndings("\n").Trim());
         Assert.Contains("uses the data of", (await RunToolAsync(1, "reset", _name)).Errors, StringComparison.Ordinal);
         writer.CloseInput();
         Assert.Equal(0, await writer.ExitAsync());
