@@ -66,7 +66,7 @@ public sealed class MachineDirectoryTests : IAsyncDisposable
         string[] network = ["--network", _name];
         await RunToolAsync(0, ["status", .. network]);
         await RunToolAsync(0, ["vec", "push", "numbers", "7", .. network]);
-        Assert.Equal("1000001\n7", (await RunToolAsync(0, ["vec", "dump", "numbers", .. network])).Output.ReplaceLineEndings("\n").Trim());
+        Assert.Matches(@"^0\s+1000001\s+1\s+7\s*$", (await RunToolAsync(0, ["vec", "dump", "numbers", .. network])).Output);
         Assert.Contains("uses the data of", (await RunToolAsync(1, "reset", _name)).Errors, StringComparison.Ordinal);
         writer.CloseInput();
         Assert.Equal(0, await writer.ExitAsync());
