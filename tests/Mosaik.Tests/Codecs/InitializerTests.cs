@@ -4,7 +4,6 @@ using Mosaik.Groups;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Testing;
-using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Codecs;
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Protocol.Schedules;
 using Mosaik.Testing;
-using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Jobs;
 

@@ -149,7 +149,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
             var catalog = GetCatalog();
             var guardRefusal = await Guard.CheckAsync(catalog, _stopSource.Token).ConfigureAwait(false);
             guardRefusal ??= await ActivateIndexLevelAsync().ConfigureAwait(false);
-            if ((PlanUnsealing() ?? CheckDeclaration(catalog, guardRefusal, readiness)) is { } declaration)
+            if ((PlanUnsealing() ?? CheckDeclaration(catalog, guardRefusal)) is { } declaration)
             {
                 await driver.ExecuteAsync(declaration, historyDiscarded, _stopSource.Token).ConfigureAwait(false);
                 return RetryDelay;
@@ -205,7 +205,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
 
     /// <summary>Returns the planned declaration, unless there is none or it is refused.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)] // the loop must not keep a state alive
-    private TableCommand.Declare? CheckDeclaration(Catalog guardedCatalog, SchemaProblem? guardRefusal, SchemaReadiness readiness)
+    private TableCommand.Declare? CheckDeclaration(Catalog guardedCatalog, SchemaProblem? guardRefusal)
     {
         TableCommand.Declare? declaration;
         DatabaseState state;
