@@ -20,7 +20,7 @@ internal static class ProtocolNode
     public static NetworkOptions Configure(NetworkOptions options) => options with
     {
         Allow = options.Allow | Allow,
-        Format = options.IsFormatChosen ? options.Format : DatumFormat.Postcard,
+        Format = options.IsFormatChosen || !ReferenceEquals(options.Format, DatumFormat.Json()) ? options.Format : DatumFormat.Postcard,
         IsFormatChosen = options.IsFormatChosen,
         ReportsHealth = options.ReportsHealth ?? false,
         LoggerFactory = options.LoggerFactory ?? NullLoggerFactory.Instance,

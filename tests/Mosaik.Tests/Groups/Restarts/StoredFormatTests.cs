@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections;
 using Mosaik.Groups;
@@ -203,7 +204,9 @@ public sealed class StoredFormatTests : IDisposable
 
     private static Func<NetworkOptions, NetworkOptions> Chosen(DatumFormat format) => o => o with { Format = format };
 
-    private static Func<NetworkOptions, NetworkOptions> Default(DatumFormat format) => o => o with { Format = format, IsFormatChosen = false };
+    // The world replaces the library's own default with postcard, so JSON needs a separate instance.
+    private static Func<NetworkOptions, NetworkOptions> Default(DatumFormat format) =>
+        o => o with { Format = format.IsPostcard ? format : DatumFormat.Json(new JsonSerializerOptions { IncludeFields = true }), IsFormatChosen = false };
 
     private FakeDisk NewDisk() => new(_random);
 
