@@ -213,7 +213,7 @@ def reinstall(team):
     team.deploy()
     team.settle()
     (WORK / f"{team.name}-rendered.yaml").write_text(team.run(f"helm template shop {team.chart} -f {team.name}.yaml"))
-    team.run(f"kubectl apply --server-side --field-manager gitops -f {team.name}-rendered.yaml")
+    team.run(f"kubectl apply --server-side --force-conflicts --field-manager gitops -f {team.name}-rendered.yaml")
 
 
 def lost_volumes(team):
