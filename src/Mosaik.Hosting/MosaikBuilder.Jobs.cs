@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Mosaik.Groups;
 using Mosaik.Hosting.Driver;
-using Mosaik.Hosting.Settings;
 using Mosaik.Jobs;
 
 namespace Mosaik.Hosting;

@@ -31,7 +31,6 @@ using Mosaik.Protocols.Driver;
 using Mosaik.Quotas.Driver;
 using Mosaik.Quotas.Protocol;
 using Mosaik.Services.Driver;
-using Mosaik.Storage.Driver;
 using Mosaik.Streams;
 using Mosaik.Streams.Driver;
 using Mosaik.Waiting;

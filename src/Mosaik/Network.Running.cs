@@ -54,15 +54,15 @@ public sealed partial class Network
     {
         // The work gets its own task, because it may block, for example in Console.ReadLine. Unlike the node's tasks, it keeps the caller's
         // execution context.
-        const TaskCreationOptions Options = TaskCreationOptions.DenyChildAttach | TaskCreationOptions.HideScheduler;
+        const TaskCreationOptions Creation = TaskCreationOptions.DenyChildAttach | TaskCreationOptions.HideScheduler;
         using var stop = new CancellationTokenSource();
         var token = stop.Token;
-        var running = Task.Factory.StartNew(() => work(token), CancellationToken.None, Options, Scheduler).Unwrap();
+        var running = Task.Factory.StartNew(() => work(token), CancellationToken.None, Creation, Scheduler).Unwrap();
         await Task.WhenAny(running, whenToStop).ConfigureAwait(false);
         try
         {
             // Canceling runs the work's continuations, which may block too.
-            var canceling = running.IsCompleted ? Task.CompletedTask : Task.Factory.StartNew(stop.Cancel, CancellationToken.None, Options, Scheduler);
+            var canceling = running.IsCompleted ? Task.CompletedTask : Task.Factory.StartNew(stop.Cancel, CancellationToken.None, Creation, Scheduler);
             await Task.WhenAll(running, canceling).WaitAsync(_options.ShutdownTimeout, TimeProvider, CancellationToken.None).ConfigureAwait(false);
         }
         catch (TimeoutException) when (!running.IsCompleted)

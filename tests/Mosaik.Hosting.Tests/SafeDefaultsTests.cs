@@ -192,7 +192,7 @@ public sealed class SafeDefaultsTests : ClusterHosts
     [Fact]
     public async Task A_new_signature_suspends_a_stored_group_unless_it_may_start_empty()
     {
-        string[] settings = OneVoter;
+        var settings = OneVoter;
         await AddAsync("v1", settings);
         using (var host = await StartAsync("Production", static builder => AddShop(builder).AddGroup("sum", static _ => new Versioned("v2")), settings))
         {

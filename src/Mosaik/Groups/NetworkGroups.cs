@@ -330,7 +330,7 @@ public sealed partial class NetworkGroups
     /// get different groups. The family id omits such settings, so these nodes can see that they meant the same group, and report the conflict.
     /// <paramref name="key"/> is <paramref name="callerKey"/> combined with <c>options.Secret</c>, if there is one.
     /// </summary>
-    private GroupDefinition CreateDefinition<TCommand, TQuery, TResult>(
+    private static GroupDefinition CreateDefinition<TCommand, TQuery, TResult>(
         GroupKey key, GroupKey callerKey, IStateMachine<TCommand, TQuery, TResult> machine, DatumFormat format, GroupOptions options, IStateSync sync)
     {
         // The signature is the state machine's version id. Deduplication and timestamps must match on all members, so they are hashed in.

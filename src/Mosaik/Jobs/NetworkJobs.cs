@@ -11,7 +11,6 @@ using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Quotas.Driver;
 using Mosaik.Services.Driver;
-using Mosaik.Storage.Driver;
 
 namespace Mosaik.Jobs;
 

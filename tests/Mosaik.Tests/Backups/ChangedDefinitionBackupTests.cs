@@ -2,7 +2,6 @@ using Mosaik.Backups.Protocol;
 using Mosaik.Collections;
 using Mosaik.Diagnostics;
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
 using Mosaik.Testing;
 using Mosaik.Tests.Groups.Restarts;

@@ -9,8 +9,8 @@ public sealed class WriteCycleTests : IDisposable
 {
     private const int Total = 2000; // more than the buffers and the reserve hold together
     private static readonly string Text = new('x', 8000);
-    private static readonly ProducerOptions<Step> Small = new() { BufferSize = 8 };
-    private static readonly ConsumerOptions<Step> Reading = new() { QueueSize = 8, IncludeOwnNode = true };
+    private static readonly ProducerOptions<Hop> Small = new() { BufferSize = 8 };
+    private static readonly ConsumerOptions<Hop> Reading = new() { QueueSize = 8, IncludeOwnNode = true };
     private readonly SimulatedWorld _world = new(1);
 
     public static TheoryData<string> Readers { get; } = ["handler", "foreach", "ReadAllAsync", "Streams.ReadAllAsync", "ReadAsync", "TryRead", "ReadBatchAsync"];
@@ -77,7 +77,7 @@ public sealed class WriteCycleTests : IDisposable
 
         Assert.Matches("(orders.* -> .*invoices.* -> .*orders)|(invoices.* -> .*orders.* -> .*invoices)", errors[0].Message);
 
-        async Task WriteTwiceAsync(Producer<Step> producer, Step step)
+        async Task WriteTwiceAsync(Producer<Hop> producer, Hop step)
         {
             try
             {
@@ -157,22 +157,22 @@ public sealed class WriteCycleTests : IDisposable
         Assert.All(Enumerable.Range(1, 8), length => Assert.InRange(WaitReport.Decode(frames[0].AsSpan(0, length)).Count, 0, 1));
     }
 
-    private static async Task ImportAsync(Producer<Step> producer)
+    private static async Task ImportAsync(Producer<Hop> producer)
     {
         for (var i = 0; i < Total; i++)
             await producer.WriteAsync(new(i, IsFollowUp: false, Text));
     }
 
-    private static async Task ReadAsync(string reader, Network node, string stream, Func<Step, Task> handle)
+    private static async Task ReadAsync(string reader, Network node, string stream, Func<Hop, Task> handle)
     {
         if (reader == "handler")
         {
-            await node.Streams.ProcessAsync<Step>(stream, (message, _) => handle(message.Value), new() { Name = "service", Consumer = Reading });
+            await node.Streams.ProcessAsync<Hop>(stream, (message, _) => handle(message.Value), new() { Name = "service", Consumer = Reading });
             return;
         }
 
         var consumer = reader == "Streams.ReadAllAsync" ? null : node.Streams.Consume(stream, Reading);
-        var batch = new Step[4];
+        var batch = new Hop[4];
         switch (reader)
         {
             case "ReadAsync":
@@ -208,5 +208,5 @@ public sealed class WriteCycleTests : IDisposable
 
     private Task DelayAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
 
-    public sealed record Step(int Order, bool IsFollowUp, string Text);
+    public sealed record Hop(int Order, bool IsFollowUp, string Text);
 }

@@ -4,7 +4,6 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Networking;
@@ -130,9 +129,12 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
 
     private static bool IsLocal(string peer)
     {
-        (EndpointAddress? address, IReadOnlyList<DnsEndPoint> hosts) = PeerSetting.ParseDnsHost(peer) is { } name ? (null, [name]) : EndpointAddress.ParseWithHosts(peer);
-        return hosts.Select(static host => host.Host).Concat(address?.EndPoints.Select(static endPoint => $"{endPoint.Address}") ?? [])
-            .All(static host => host is "localhost" or "127.0.0.1");
+        if (PeerSetting.ParseDnsHost(peer) is { } name)
+            return IsLoopback(name.Host);
+        var (address, hosts) = EndpointAddress.ParseWithHosts(peer);
+        return hosts.Select(static host => host.Host).Concat(address.EndPoints.Select(static endPoint => $"{endPoint.Address}")).All(IsLoopback);
+
+        static bool IsLoopback(string host) => host is "localhost" or "127.0.0.1";
     }
 
     /// <summary>Throws on a platform that runs replicas, where one voter is an unsafe default.</summary>

@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Protocol;
-using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 

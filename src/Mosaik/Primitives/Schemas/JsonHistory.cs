@@ -121,7 +121,7 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
             }
         }
 
-        return [.. changes.OrderBy(static change => change.NeedsValue).DistinctBy(static change => change.Cause)];
+        return [.. changes.OrderBy(static change => change.NeedsValue).DistinctBy(static change => change.Cause, StringComparer.Ordinal)];
     }
 
     // A default from a coarse clock or a random number may look constant at one start of a program, and vary at the next.

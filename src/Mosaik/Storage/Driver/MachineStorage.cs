@@ -39,8 +39,10 @@ internal sealed class MachineStorage(GroupsContext context, MachineDirectory dir
 
     public void LogPath()
     {
-        if (Interlocked.Exchange(ref _hasLoggedPath, 1) == 0)
-            StorageLog.StoresOnMachine(context.Logger, PathLogLevel, directories.GetPath(name));
+        if (Interlocked.Exchange(ref _hasLoggedPath, 1) != 0)
+            return;
+        var path = directories.GetPath(name);
+        StorageLog.StoresOnMachine(context.Logger, PathLogLevel, path);
     }
 
     public bool TryAnnounceStoredGroups() => false; // the peers read the same directory

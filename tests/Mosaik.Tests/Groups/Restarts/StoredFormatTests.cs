@@ -43,7 +43,7 @@ public sealed class StoredFormatTests : IDisposable
         await upgraded.WriteAsync(Second);
         await upgraded.AssertAsync(First, Second);
         await StopAsync(upgraded.Node);
-        Assert.Equal(hadQuorum ? Shop.Count : 2 * Shop.Count, disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName).ListDirectories().Count());
+        Assert.Equal(hadQuorum ? Shop.Count : 2 * Shop.Count, disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName).ListDirectories().Count);
 
         await new Shop(await StartAsync(Chosen(stored), disk, replicas: 1)).AssertAsync(First, Second);
         AssertNoWarnings();

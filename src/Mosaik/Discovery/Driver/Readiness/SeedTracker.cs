@@ -102,7 +102,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
             var seedsByIsLocal = _dnsNames.SelectMany(static n => n.Seeds ?? []).ToLookup(seed => seed.Peer == discovery.Node.Id);
             var unmatchedSeeds = ProbeUnmatchedSeeds(seedsByIsLocal[false], confirmedPeers);
             silent.AddRange(unmatchedSeeds.Where(IsUnresponsive).Select(static seed => $"{seed}"));
-            var closed = unmatchedSeeds.Where(seed => !IsUnresponsive(seed)).Select(static seed => $"{seed}").Distinct().ToList();
+            var closed = unmatchedSeeds.Where(seed => !IsUnresponsive(seed)).Select(static seed => $"{seed}").Distinct(StringComparer.Ordinal).ToList();
             var runningCount = seedsByIsLocal[false].Except(unmatchedSeeds).DistinctBy(static seed => seed.EndPoint).Count()
                 + (seedsByIsLocal[true].Any() || _dnsNames.Exists(static n => n.IncludesLocalNode) ? 1 : 0)
                 + discovery.Options.BootstrapPeers.DistinctBy(static peer => peer.Id).Count();

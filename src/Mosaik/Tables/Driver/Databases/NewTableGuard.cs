@@ -145,7 +145,7 @@ internal sealed class NewTableGuard
         _sightings.Where(entry => catalog.FindTable(entry.Key.Name) is null).OrderBy(static entry => entry.Key.Family)
             .Select(entry => entry.Value with { IsOpen = Context.Definitions.IsOpen(entry.Key.Family) });
 
-    private SchemaProblem? Refuse(IEnumerable<NameRecord> records) => NameCore.Decide(allowsEmptyStart: false, records).Obstacle switch
+    private static SchemaProblem? Refuse(IEnumerable<NameRecord> records) => NameCore.Decide(allowsEmptyStart: false, records).Obstacle switch
     {
         null => null,
         { Fix: "" } search => new(SchemaProblemKind.Pending, search.Cause),
