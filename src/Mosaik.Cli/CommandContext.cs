@@ -62,9 +62,9 @@ internal sealed class CommandContext(Network network, ILoggerFactory logging, Pa
                 throw new ToolException($"interrupted before {completionText}");
             return ExitCode.Success;
         }
-        catch (MosaikConfigurationException error) when (error.UnmetRules != Allowances.None)
+        catch (MosaikConfigurationException error) when (error.UnmetRules is Allowances rules and not Allowances.None)
         {
-            throw new ToolException(NodeSettings.DescribeUnmetRules(error.UnmetRules));
+            throw new ToolException(NodeSettings.DescribeUnmetRules(rules));
         }
         catch (MosaikConfigurationException error) when (error.Message.Contains(DataDirectoryOptionName, StringComparison.Ordinal))
         {

@@ -22,6 +22,7 @@ public sealed partial class InspectionTests
     {
         // The application's objects decide how Mosaik behaves.
         ["src/Mosaik.Hosting/Driver/WebServerService.cs"] = "finds a handler that receives the web server",
+        ["src/Mosaik.Hosting/Driver/ScopedDependencies.cs"] = "finds a stream handler that needs a scope for each message",
 
         // Values are copied, or checked for data that a copy would lose.
         ["src/Mosaik/Collections/Protocol/KeyRules.cs"] = "finds mutable members of keys",

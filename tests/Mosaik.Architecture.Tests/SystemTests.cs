@@ -21,6 +21,7 @@ public sealed partial class SystemTests
         ["src/Mosaik/Networking/Transport/LocalInterfaces.cs"] = "detects bridge interfaces through sysfs",
         ["src/Mosaik/Backups/Protocol/BackupLocation.cs"] = "refuses a Windows path on other systems",
         ["src/Mosaik/Discovery/Driver/RendezvousDirectory.cs"] = "finds and protects the directory of the user",
+        ["src/Mosaik/Storage/Driver/MachineDirectory.cs"] = "finds the data directory of the user, and closes its locks before a rename on Windows",
         ["src/Mosaik/FileSystem/Driver/SystemFiles.cs"] = "chooses how files are flushed, renamed and locked",
         ["src/Mosaik.Mdns/Driver/UdpMulticast.cs"] = "chooses how a multicast group is joined",
         ["src/Mosaik.Relay/Driver/RelayCertificate.cs"] = "persists the private key on systems whose TLS stack requires it",

@@ -30,7 +30,7 @@ internal sealed class NodeSettings(SettingsSection section)
 
     /// <summary>
     /// <c>true</c> for a network with Rust nodes. The node then needs no key and no data directory, and defaults to <c>Safety.Available</c>
-    /// and postcard. See docs/guides/with-rust.md. Default: <c>false</c>.
+    /// and postcard. See docs/reference/with-rust.md. Default: <c>false</c>.
     /// </summary>
     public bool RustCompatible { get; } = section.GetValue(nameof(RustCompatible), SwitchText.Parse, false);
 

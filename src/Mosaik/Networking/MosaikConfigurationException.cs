@@ -21,8 +21,8 @@ public sealed class MosaikConfigurationException : MosaikException
     /// <summary>The data directory, if the problem is that another node uses it. A stack trace would only hide that message.</summary>
     internal string? LockedDirectory { get; init; }
 
-    /// <summary>The rules for which settings are missing, so that the CLI can name its own options.</summary>
-    internal Allowances UnmetRules { get; init; }
+    /// <summary>The rules for which settings are missing, so that the CLI can name its own options. Their type, <c>Allowances</c>, is above this module.</summary>
+    internal Enum? UnmetRules { get; init; }
 
     /// <inheritdoc/>
     public override string ToString() => LockedDirectory is null ? base.ToString() : Message;

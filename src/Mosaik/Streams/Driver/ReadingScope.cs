@@ -1,7 +1,7 @@
 namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// Marks the application's code that reads a stream, so that a write which must wait can find the readers that it holds up. The mark flows like
+/// Marks the application's code that reads a stream, so that a write which must wait can find the readers that it blocks. The mark flows like
 /// any <see cref="AsyncLocal{T}"/>, so only a method that is not <c>async</c> can set it for its caller.
 /// </summary>
 internal sealed class ReadingScope

@@ -13,7 +13,7 @@ internal readonly record struct FullReceiver(object Receiver, long Count, long B
 /// <summary>What happens to a reader's write while a buffer is full.</summary>
 internal enum CycleVerdict
 {
-    /// <summary>A full receiver does not wait for the reader, so it will make room.</summary>
+    /// <summary>A full receiver does not wait for the reader, so it will free space.</summary>
     Wait,
 
     /// <summary>The write would wait for itself, so it is accepted beyond the buffer.</summary>

@@ -74,7 +74,7 @@ internal sealed partial class RaftCore
     {
         BeginInput(now, effects);
         BecomeFollower(GetRecoveryTerm(_term));
-        var entry = ConfigEntry.CreateRecovery(_settings.Member, _log.Configs.Last);
+        var entry = CreateRecoveryEntry();
         var isAppended = _log.TryAppend(new LogEntry(_term, entry.Encode()));
         Invariant.Always(isAppended, "a recovery may follow any voter set");
         beforeElection?.Invoke();
@@ -94,7 +94,7 @@ internal sealed partial class RaftCore
             if (_quorum.IsOutsider(_settings.Member))
             {
                 BecomeFollower(_term.Next);
-                var isAppended = _log.TryAppend(new LogEntry(_term, ConfigEntry.CreateRecovery(_settings.Member, _log.Configs.Last).Encode()));
+                var isAppended = _log.TryAppend(new LogEntry(_term, CreateRecoveryEntry().Encode()));
                 Invariant.Always(isAppended, "a takeover may follow any voter set");
             }
 
@@ -108,6 +108,8 @@ internal sealed partial class RaftCore
     public bool EndsWithRecovery(Term term) => _log.Last.Term == term
         && _log.Configs.FindEntry(_log.Last.Index.Value) is { Change: ConfigChangeKind.Rebuild, VoterSet.Count: 1 } recoveryEntry
         && recoveryEntry.Subject == _settings.Member;
+
+    private ConfigEntry CreateRecoveryEntry() => ConfigEntry.CreateRecovery(_settings.Member, _log.Configs.Last);
 
     /// <summary>
     /// After <see cref="Recover"/>, applies the log and continues it at <paramref name="target"/>, so that the indexes of lost entries

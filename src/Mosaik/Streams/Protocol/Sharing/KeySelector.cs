@@ -9,10 +9,10 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Streams.Protocol.Sharing;
 
-/// <summary>Computes the hash of a message's key from the key's postcard encoding, whatever the stream's format is. Thread-safe.</summary>
+/// <summary>Computes the hash of a message's key from the key's postcard encoding, whatever the stream's format is. A producer calls it under its lock.</summary>
 internal abstract class KeySelector<T>
 {
-    /// <summary>Precedes the name of a key that is hashed with <see cref="KeyLayouts.Normalizer"/>.</summary>
+    /// <summary>Precedes the name of a key that is hashed with <see cref="KeyNormalizer"/>.</summary>
     public const string NormalizedPrefix = "=";
 
     /// <summary>Returns null if the type has no such readable field or property. An empty name selects the message itself.</summary>
@@ -74,7 +74,7 @@ internal abstract class KeySelector<T>
 
     private sealed class Typed<TKey>(Getter<T, TKey> getter, Func<PostcardSerializer, PostcardConverter<TKey>> getConverter, bool isNormalized) : KeySelector<T>
     {
-        private readonly PostcardConverter<TKey> _converter = getConverter(isNormalized ? KeyLayouts.Normalizer : PostcardSerializer.Default);
+        private readonly PostcardConverter<TKey> _converter = getConverter(isNormalized ? KeyNormalizer.Serializer : PostcardSerializer.Default);
 
         // A release may make the key nullable, and its producers must still choose the same members.
         private readonly int _optionTagBytes = Nullable.GetUnderlyingType(typeof(TKey)) is null ? 0 : 1;
@@ -83,7 +83,7 @@ internal abstract class KeySelector<T>
 
         public override Layout? Layout => field ??= KeyLayouts.Create(getConverter(PostcardSerializer.Default));
 
-        public override bool HasVariants => _hasVariants ??= Layout is { } layout && !layout.Equals(KeyLayouts.Create(getConverter(KeyLayouts.Normalizer)));
+        public override bool HasVariants => _hasVariants ??= Layout is { } layout && !layout.Equals(KeyLayouts.Create(getConverter(KeyNormalizer.Serializer)));
 
         public override object? GetValue(T message) => getter(ref message);
 
@@ -94,7 +94,7 @@ internal abstract class KeySelector<T>
             {
                 var key = getter(ref message);
                 if (key is null)
-                    return Rendezvous.HashKey(MemoryMarshal.AsBytes<long>([Interlocked.Increment(ref _nullCount)]));
+                    return Rendezvous.HashKey(MemoryMarshal.AsBytes<long>([++_nullCount]));
                 _converter.Write(ref writer, in key);
                 return Rendezvous.HashKey(writer.Written[_optionTagBytes..]);
             }

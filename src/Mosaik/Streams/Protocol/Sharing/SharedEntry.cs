@@ -20,7 +20,7 @@ internal sealed class SharedEntry(int slot)
     /// <summary>How often the message has been sent without being returned.</summary>
     public int DeliveryCount { get; set; }
 
-    /// <summary>Whether so many members have failed with the message that it may be what crashes them.</summary>
+    /// <summary>Whether enough members have failed with the message to suggest that it crashes them.</summary>
     public bool IsSuspect => DeliveryCount > SharingCore.IsolationDeliveries;
 
     /// <summary>How many members have failed while they had only this message.</summary>
