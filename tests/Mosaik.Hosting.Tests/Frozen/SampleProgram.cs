@@ -75,7 +75,7 @@ internal sealed class SampleProgram(string root) : IAsyncDisposable
         "hosted-replicas" => [StartHostAsync(Replicated, AddPlain, "DataDirectory=data", "Replicas=1")],
         "development" => [StartHostAsync(Environments.Development, Safe, AddCluster, nodeKey: null)],
         "production" => [StartHostAsync(Safe, AddCluster, "DataDirectory=data", "Replicas=1")],
-        "keyed-0" => [StartKeyedAsync(Available, "Networks:audit:Replicas=1", "Networks:audit:Allow=OpenNetwork,NoQuorum")],
+        "keyed-0" => [StartKeyedAsync(Available, "Networks:audit:Replicas=1")],
         "keyed-3" => [StartKeyedAsync(Safe, "Networks:audit:Replicas=1")],
         "cluster" => StartCluster(FindFreeAddresses(3)),
         _ => throw new ArgumentException($"There is no start form \"{form}\". The forms are {string.Join(", ", Forms)}.", nameof(form)),
