@@ -39,7 +39,7 @@ public sealed partial class RecipeTests : IDisposable
         });
     }
 
-    [GeneratedRegex("""Mosaik__(?!Key)(?<name>\w+)(: |=)"?(?<value>[^\s"]+)""")]
+    [GeneratedRegex("""Mosaik__(?!Key)(?<name>\w+)(: |=)"?(?<value>[^\s"#]+)""")]
     private static partial Regex Variable();
 
     private static IPAddress AddressOf(int replica) => new([10, 1, 0, (byte)replica]);
