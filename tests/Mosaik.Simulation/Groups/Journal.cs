@@ -122,7 +122,7 @@ internal class Journal(Membership owner) : IStateMachine<Note, Question, Answer,
             }
         }
 
-        owner.Group.Ledger.OnLoaded(owner, this, lines);
+        owner.Group.Ledger.OnLoaded(owner, owner.BeforeLoad(), lines);
         foreach (var line in lines.Skip(_lines.Count))
             Add(line);
     }

@@ -15,6 +15,7 @@ internal sealed class Membership
     private readonly ConditionMonitor _conditions;
     private readonly bool _hasJoined;
     private readonly TimeSpan _joinedAt;
+    private Journal? _superseded; // its successor must load a snapshot before anything else
 
     public Membership(GroupsWorld world, GroupNode node, SimulatedGroup group, int generation)
     {
@@ -79,10 +80,19 @@ internal sealed class Membership
     /// <summary>Called before the state machine applies a note.</summary>
     public void BeforeApply()
     {
+        CheckSnapshotIsLoaded();
         if (!FailsOnNextApply)
             return;
         IsBroken = true;
         throw new BrokenMachineException();
+    }
+
+    /// <summary>Called before the state machine loads a snapshot. Returns the journal that the snapshot must extend.</summary>
+    public Journal BeforeLoad()
+    {
+        var previous = _superseded ?? Journal;
+        _superseded = null;
+        return previous;
     }
 
     /// <summary>Lets every 16th note use up the time of a step, if the world has backlogs.</summary>
@@ -95,6 +105,7 @@ internal sealed class Membership
     /// <summary>Called a few times per second.</summary>
     public void Check()
     {
+        CheckSnapshotIsLoaded();
         if (!IsRunning)
             return;
         if (Node.IsPaused)
@@ -257,7 +268,13 @@ internal sealed class Membership
                 return NewJournal(); // for an additional handle; never used
 
             if (Group.Plan.IsMajority)
-                _world.Fail("commits-stay", $"{this} takes back committed notes");
+            {
+                // Only a snapshot justifies a new instance here.
+                CheckSnapshotIsLoaded();
+                _superseded = old;
+                return Journal = NewJournal();
+            }
+
             Rebuilds++;
             _replaced.Enqueue(old);
             _past.Add(old);
@@ -267,6 +284,12 @@ internal sealed class Membership
         return Journal = NewJournal();
 
         Journal NewJournal() => Group.Plan.RetainedCommands is null ? new Journal(this) : new Journal.Compared(this);
+    }
+
+    private void CheckSnapshotIsLoaded()
+    {
+        if (_superseded is not null)
+            _world.Fail("commits-stay", $"{this} takes back committed notes");
     }
 
     private async Task ReadDivergencesAsync()
