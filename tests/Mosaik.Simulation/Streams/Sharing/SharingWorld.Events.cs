@@ -154,6 +154,24 @@ internal sealed partial class SharingWorld
         await AddSourceAsync(Random.OneIn(2) ? host : null);
     }
 
+    /// <summary>Stops a node whose producer has a backlog, and which has the only member of each subscription. Random changes rarely reach this state.</summary>
+    private async Task StopWithOwnMembersAsync()
+    {
+        var host = Random.Pick(LiveSources).Host;
+        foreach (var subscription in Subscriptions)
+        {
+            if (!subscription.Members.Exists(member => member.Host == host))
+                await AddMemberAsync(subscription, host);
+            await Task.WhenAll(subscription.Members.FindAll(member => member.Host != host).Select(LeaveAsync));
+        }
+
+        await SettleAsync();
+        IsLoaded = true;
+        await BuildBacklogAsync();
+        await ReplaceHostAsync(host, StopHostAsync);
+        await SettleAsync();
+    }
+
     /// <summary>Slows all handlers for some seconds, so that a producer which stops now must wait for them.</summary>
     private async Task BuildBacklogAsync()
     {

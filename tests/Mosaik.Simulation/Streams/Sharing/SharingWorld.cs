@@ -89,6 +89,8 @@ internal sealed partial class SharingWorld(ulong seed, RunOptions options) : Nod
             await SettleAsync();
         }
 
+        if (!HasThrowingHandlers)
+            await StopWithOwnMembersAsync();
         foreach (var host in _hosts.Append(_dashboard!).ToList()) // StartAsync has set the dashboard
             _background.Add(StopHostAsync(host));
         await ExpectAsync(Task.WhenAll([.. _background, .. _allMembers.Select(static member => member.Completion)]), 30, "RE-1", "all nodes and members have stopped");

@@ -17,7 +17,7 @@ internal sealed class SharingWorldKind : IWorld
 {
     public string Name => "streams/shared";
 
-    public int Plan => 3;
+    public int Plan => 4;
 
     public string Summary => "2-3 producers and 1-2 shared subscriptions whose members come, go and fail, whole nodes; SS-1 to SS-12, RE-1";
 
