@@ -55,7 +55,7 @@ public sealed partial class SnippetTests
         return Assert.IsType<IPEndPoint>(socket.Client.LocalEndPoint).Port;
     }
 
-    [GeneratedRegex("""(?<name>Mosaik__\w+): "?(?<value>[^\s"]+)""")]
+    [GeneratedRegex("""(?<name>Mosaik__\w+): "?(?<value>[^\s"#]+)""")]
     private static partial Regex RecipeVariable();
 
     [GeneratedRegex(@"httpGet: \{ path: (?<path>/\w+)")]
