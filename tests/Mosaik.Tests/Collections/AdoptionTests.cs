@@ -217,7 +217,7 @@ public sealed class AdoptionTests : IDisposable
         await _stored.DiscoverAllAsync();
 
         var joined = hosts[1].Node.Groups.Join(key, static () => new Tally(), options with { Role = GroupRole.Learner });
-        var refused = hosts[2].Node.Groups.Join(key, static () => new Tally());
+        var refused = hosts[2].Node.Groups.Join(key, static () => new Tally(), new GroupOptions { Format = DatumFormat.Postcard });
         await _stored.World.DelayAsync(60);
 
         Assert.Equal(5, (await joined.QueryAsync(default)).Result);

@@ -179,9 +179,12 @@ public sealed class DefinitionTests : IDisposable
     public void A_sole_voter_that_restarts_without_its_peers_delays_a_new_collection() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(2);
-        hosts[0].Peers = [$"{hosts[1].Node.Local.Id}@192.0.2.1:7001"];
+        var silentPeer = $"{hosts[1].Node.Local.Id}@192.0.2.1:7001";
         await StopAsync(hosts);
         await (await DeployAsync(hosts[..1], replicas: 1))[0].SetAsync("apples", 12);
+
+        // Only a node that has data stops waiting for a silent peer.
+        hosts[0].Peers = [silentPeer];
         await UntilAllHaveAsync(await DeployAsync(hosts[..1], replicas: 1), "apples", 12);
         var orders = hosts[0].Node.Collections.Map<string, int>("orders");
         await World.DelayAsync(30);
