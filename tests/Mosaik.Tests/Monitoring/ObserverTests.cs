@@ -22,7 +22,9 @@ public sealed class ObserverTests : IDisposable
     [Fact]
     public void Nodes_that_cannot_find_each_other_stay_apart_and_are_reported() => _world.Run(async () =>
     {
-        Network[] nodes = [await StartAsync(1, "dns:misspelt:7001"), await StartAsync(2, "dns:misspelt:7001"), await StartAsync(3, "dns:misspelt:7001")];
+        Task<Network> StartMisspeltAsync(int host) => StartAsync(host, "dns:misspelt:7001", static options => options with { WaitForPeers = false });
+
+        Network[] nodes = [await StartMisspeltAsync(1), await StartMisspeltAsync(2), await StartMisspeltAsync(3)];
         foreach (var node in nodes)
             node.Collections.Map<string, int>("stock");
         await SecondsAsync(12);
@@ -30,7 +32,7 @@ public sealed class ObserverTests : IDisposable
         var problem = Assert.Single(watcher.Overview.Health.Problems);
         Assert.Equal((Level.Unhealthy, "web-1, web-2 and web-3 do not know each other."), (problem.Level, problem.Summary));
         Assert.StartsWith("The peer name dns:misspelt:7001 does not resolve on web-1, web-2 and web-3", problem.Cause, StringComparison.Ordinal);
-        await SecondsAsync(60); // an unresolved name delays the bootstrap for that long
+        await SecondsAsync(60); // without WaitForPeers, an unresolved name delays the bootstrap for that long
         Assert.All(nodes, static node => Assert.Empty(node.Discovery.Catalog.Peers));
         Assert.Equal(problem.Summary, watcher.Overview.Health.Headline);
 
@@ -136,7 +138,7 @@ public sealed class ObserverTests : IDisposable
         node.Collections.Map<string, int>("stock");
         await SecondsAsync(20);
         await using var watcher = await WatchAsync(1);
-        Assert.EndsWith("for the first deployment of a service, or to start empty.", Assert.Single(watcher.Overview.Health.Problems).Cause, StringComparison.Ordinal);
+        Assert.EndsWith("to start empty, remove Mosaik:ClusterId and restart all replicas.", Assert.Single(watcher.Overview.Health.Problems).Cause, StringComparison.Ordinal);
     });
 
     [Fact]
