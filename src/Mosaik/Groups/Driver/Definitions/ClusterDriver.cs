@@ -26,6 +26,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     private IReadOnlyList<Guid> _announcedIds = [];
     private volatile GroupSuspension? _mismatchSuspension;
     private volatile bool _hasDataAndId; // once true, OnGroupOnline has nothing left to record and skips the lock
+    private volatile bool _storesIds; // an id on disk says that stored data exists, so groups that are kept in memory must not cause one
     private long _mergedPeersVersion; // the version of the peers' announcements that was last merged
 
     public string Kind => "cluster";
@@ -108,6 +109,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         lock (_lock)
         {
             _core.Start(File?.Load() ?? [], hasData);
+            _storesIds = hasData || _core.HasStartedWithId(isPersisted: true);
             MergeAndAnnounceIds();
 
             // Announce the configured id even before it is confirmed. Otherwise, new replicas of two different clusters could connect to
@@ -133,6 +135,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     {
         lock (_lock)
         {
+            StartStoringIds();
             _core.Add(ids);
             MergeAndAnnounceIds();
         }
@@ -155,6 +158,11 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         // A group that is kept in memory must be able to start empty after a full stop.
         if (isStored && _hasDataAndId)
             _recorder?.Start();
+        if (isStored && !_storesIds)
+        {
+            lock (_lock)
+                StartStoringIds();
+        }
 
         // Wait until the leader's announcement has arrived, because it contains the leader's cluster ids.
         var isLeader = leader == context.LocalId;
@@ -202,7 +210,16 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
             DefinitionsLog.ClusterIdKnown(context.Logger, _core.Ids[0]);
         _announcedIds = _core.Ids;
         context.Definitions.AnnounceCluster(_announcedIds, isConfirmed: true, isConfigured: context.ClusterId is not null);
-        File?.Store(_announcedIds);
+        if (_storesIds)
+            File?.Store(_announcedIds);
+    }
+
+    // The caller holds the lock.
+    private void StartStoringIds()
+    {
+        if (!_storesIds && _announcedIds.Count > 0)
+            File?.Store(_announcedIds);
+        _storesIds = true;
     }
 
     private GroupSuspension? CreateMismatchSuspension()
