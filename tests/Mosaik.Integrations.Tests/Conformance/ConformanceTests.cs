@@ -127,17 +127,8 @@ public sealed class ConformanceTests
         await ChangeDefinitionAsync(cluster, WithTickets));
 
     [Theory, MemberData(nameof(Types))]
-    public void An_added_secret_suspends_a_node(string type) => Deployment.Run(type, 1, static async cluster =>
-    {
-        if (cluster.Subject.Has(Feature.SecretChangeDetection))
-        {
-            await ChangeDefinitionAsync(cluster, WithSecret);
-            return;
-        }
-
-        await cluster.FillAsync();
-        await cluster.ExpectAsync(hasItem: false, await cluster.StartAsync(WithSecret));
-    });
+    public void An_added_secret_suspends_a_node_unless_it_may_start_empty(string type) => Deployment.Run(type, 1, static async cluster =>
+        await ChangeDefinitionAsync(cluster, WithSecret));
 
     [Theory, Slow, MemberData(nameof(Types))]
     public void The_files_of_one_member_restore_a_lost_cluster(string type) => Deployment.Run(type, 3, static async cluster =>

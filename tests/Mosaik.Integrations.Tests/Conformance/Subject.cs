@@ -18,7 +18,6 @@ internal enum Feature
 {
     Export,
     Available,
-    SecretChangeDetection,
 }
 
 /// <summary>A data type under test, with the reason for each feature that it lacks. Caches are absent, because they have no group.</summary>
@@ -28,7 +27,6 @@ internal sealed record Subject(Func<Network, ReplicationOptions, Handle> Open, p
 
     private static readonly (Feature, string) Quorum = (Feature.Available, "Its decisions cannot be merged after a network partition.");
     private static readonly (Feature, string) Transient = (Feature.Export, "Its state describes running processes or expires, so no import could use it.");
-    private static readonly (Feature, string) Private = (Feature.SecretChangeDetection, "A secret hides the name, and tenants may use one name with different secrets.");
 
     public static IReadOnlyDictionary<string, Subject> All { get; } = new OrderedDictionary<string, Subject>
     {
@@ -38,21 +36,21 @@ internal sealed record Subject(Func<Network, ReplicationOptions, Handle> Open, p
         ["register"] = Collection(static (c, o) => c.Register<int>(Name, o), static async register => await register.WriteAsync(1)),
         ["once"] = Collection(static (c, o) => c.Once<int>(Name, o), static async once => await once.WriteAsync(1)),
         ["priority queue"] = Collection(static (c, o) => c.PriorityQueue<int, int, int>(Name, options: o), static async queue => await queue.SetAsync(1, 1, 1)),
-        ["table"] = Collection(static (c, o) => c.Table<int, int>(Name, o), static async table => await table.SetAsync(1, 1)) with { Gaps = [Quorum, Private] },
-        ["database"] = new(OpenDatabase, Quorum, Private),
-        ["work queue"] = new(OpenQueue, Quorum, Private),
+        ["table"] = Collection(static (c, o) => c.Table<int, int>(Name, o), static async table => await table.SetAsync(1, 1)) with { Gaps = [Quorum] },
+        ["database"] = new(OpenDatabase, Quorum),
+        ["work queue"] = new(OpenQueue, Quorum),
         ["locks"] = new(OpenLocks, Quorum, Transient),
         ["rate limits"] = new(OpenRateLimits, Transient),
         ["membership"] = new(OpenMembership, Quorum, Transient),
-        ["grain storage"] = new(OpenGrainState, Quorum, Private),
-        ["reminders"] = new(OpenReminders, Quorum, Private),
-        ["counter"] = new(OpenCounter, Quorum, Private),
+        ["grain storage"] = new(OpenGrainState, Quorum),
+        ["reminders"] = new(OpenReminders, Quorum),
+        ["counter"] = new(OpenCounter, Quorum),
     };
 
     public bool Has(Feature feature) => !Array.Exists(Gaps, gap => gap.Feature == feature);
 
     private static Subject Collection<T>(Func<NetworkCollections, CollectionOptions, T> open, Func<T, Task> write)
-        where T : CollectionReader => new((node, options) => HandleOf(open(node.Collections, new CollectionOptions(options)), write), Private);
+        where T : CollectionReader => new((node, options) => HandleOf(open(node.Collections, new CollectionOptions(options)), write));
 
     private static Handle HandleOf<T>(T collection, Func<T, Task> write)
         where T : CollectionReader => new(collection, () => write(collection), async () =>
