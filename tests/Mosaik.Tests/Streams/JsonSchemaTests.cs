@@ -5,6 +5,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Primitives;
 using Mosaik.Streams;
 using Mosaik.Tests.Networking;
+using PolyType;
 
 namespace Mosaik.Tests.Streams;
 
@@ -63,6 +64,17 @@ public sealed class JsonSchemaTests : IDisposable
         Assert.Contains("value.Cents", losses[0].Message, StringComparison.Ordinal);
         Assert.Contains("FormerName", Assert.Single(_log.Lines, line => line.Id == 3200).Text, StringComparison.Ordinal);
         Assert.Equal(FindingLevel.Degraded, Assert.Single(updated.Streams.ReadFindings(), finding => finding.Code == "type-mismatch").Level);
+    });
+
+    [Fact]
+    public void A_stream_keeps_the_subclasses_that_only_their_shapes_declare() => _world.Run(async () =>
+    {
+        var (sender, receiver) = (await _world.StartAsync(), await _world.StartAsync());
+        var producer = sender.Streams.Produce("figures", new ProducerOptions<Box<Figure>> { Format = Json });
+        var consumer = receiver.Streams.Consume("figures", new ConsumerOptions<Box<Figure>> { Format = Json });
+        await _world.SyncAsync(sender, receiver);
+        await producer.WriteAsync(new(new Circle(3)));
+        Assert.Equal([new Box<Figure>(new Circle(3))], await _world.TakeAsync(consumer, 1));
     });
 
     [Fact]
@@ -137,6 +149,11 @@ public sealed class JsonSchemaTests : IDisposable
 
         public sealed record Refunded(int Order, string Note) : NewEvent;
     }
+
+    [DerivedTypeShape(typeof(Circle), Tag = 0)]
+    public abstract record Figure;
+
+    public sealed record Circle(int Radius) : Figure;
 
     public static class Release1
     {

@@ -20,6 +20,8 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     /// <summary>The user's options.</summary>
     public JsonSerializerOptions Options => type.Options;
 
+    public bool IsDeserializable => _isDeserializable.Value;
+
     /// <summary>Whether a value must pass the <see cref="JsonNameCheck"/>.</summary>
     public bool ChecksNames { get; init; }
 
