@@ -175,7 +175,7 @@ public sealed partial class Network
     private async Task StopSharingAsync(NetworkStreams streams)
     {
         var hostTime = _hostTimeoutOfStreams is var (hostDeadline, _) ? TimeMath.Max(hostDeadline - Local.Now, TimeSpan.Zero) : default(TimeSpan?);
-        var timeout = hostTime ?? (_options.ShutdownTimeout == new NetworkOptions().ShutdownTimeout ? TimeSpan.MaxValue : _options.ShutdownTimeout);
+        var timeout = hostTime ?? _options.ConfiguredShutdownTimeout ?? TimeSpan.MaxValue;
         using var finishing = new Deadline(_options.TimeProvider, timeout, "Draining", cancellationToken: _abort.Token);
         using var leaving = new Deadline(_options.TimeProvider, hostTime + LateLeavingTime ?? TimeSpan.MaxValue, "Leaving", cancellationToken: _abort.Token);
         var (wait, token) = (_hostTimeoutOfStreams?.MayBorrow == true ? FinishingWait.EvenIfVacant : FinishingWait.WhileServed, finishing.Token);

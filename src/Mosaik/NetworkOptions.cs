@@ -217,7 +217,10 @@ public sealed partial record NetworkOptions
     /// The time allowed for a graceful shutdown. Work that is still running afterwards is aborted. The default is 5
     /// seconds. The time starts after the running function calls have finished, which <c>HandlerOptions.DrainTimeout</c> limits.
     /// </summary>
-    public TimeSpan ShutdownTimeout { get; init; } = TimeSpan.FromSeconds(5);
+    public TimeSpan ShutdownTimeout { get => ConfiguredShutdownTimeout ?? TimeSpan.FromSeconds(5); init => ConfiguredShutdownTimeout = value; }
+
+    /// <summary>The <see cref="ShutdownTimeout"/> if it was set, in which case it also limits the wait for the members of shared subscriptions.</summary>
+    internal TimeSpan? ConfiguredShutdownTimeout { get; private init; }
 
     /// <summary>
     /// How long a stopping node keeps voting while a group would lose its quorum without it, as in a rolling update while another replica

@@ -53,6 +53,19 @@ public sealed class FinishingTests : IDisposable
         _world.AssertAllInOrder(allowsRepeats: false);
     });
 
+    [Fact]
+    public void A_configured_shutdown_timeout_limits_the_wait_even_if_it_equals_the_default() => _world.Run(async () =>
+    {
+        var node = await _world.World.StartAsync("plant", new NetworkOptions { ShutdownTimeout = new NetworkOptions().ShutdownTimeout });
+        var producer = node.Streams.Produce<Reading>(SharingWorld.Readings);
+        await _world.JoinAsync(work: (_, _) => _world.DelayAsync(1), node: node);
+        for (var number = 0; number < 100; number++)
+            await producer.WriteAsync(new(Device: 1, number));
+        var startedAt = _world.Now;
+        await node.DisposeAsync();
+        Assert.InRange((_world.Now - startedAt).TotalSeconds, 5, 20);
+    });
+
     [Theory]
     [InlineData(false), InlineData(true)]
     public void A_stopping_node_gives_up_without_progress_or_without_members(bool hasMember) => _world.Run(async () =>
