@@ -210,16 +210,22 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
             DefinitionsLog.ClusterIdKnown(context.Logger, _core.Ids[0]);
         _announcedIds = _core.Ids;
         context.Definitions.AnnounceCluster(_announcedIds, isConfirmed: true, isConfigured: context.ClusterId is not null);
-        if (_storesIds)
-            File?.Store(_announcedIds);
+        StoreIds();
     }
 
     // The caller holds the lock.
     private void StartStoringIds()
     {
-        if (!_storesIds && _announcedIds.Count > 0)
-            File?.Store(_announcedIds);
+        if (_storesIds)
+            return;
         _storesIds = true;
+        StoreIds();
+    }
+
+    private void StoreIds()
+    {
+        if (_storesIds && _announcedIds.Count > 0)
+            File?.Store(_announcedIds);
     }
 
     private GroupSuspension? CreateMismatchSuspension()
