@@ -26,7 +26,7 @@ public sealed partial class MosaikBuilder
 
     /// <summary>
     /// Adds a consumer that subscribes to a stream, injected as <see cref="Consumer{T}"/>. The subscription starts with
-    /// the host, so the application loses messages if it does not read from the consumer.
+    /// the host, so its producers wait if the application does not read from the consumer.
     /// </summary>
     /// <param name="stream">The stream's name. Null derives it from the wire name of <typeparamref name="T"/>.</param>
     /// <param name="configure">Changes the consumer options. Null keeps the defaults.</param>

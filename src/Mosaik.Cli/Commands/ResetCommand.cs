@@ -24,7 +24,7 @@ internal static class ResetCommand
             var output = parseResult.InvocationConfiguration.Output;
             paths.ForEach(path => output.WriteLine($"deleted {path}"));
             if (paths.Count == 0)
-                output.WriteLine($"the network '{name}' has no data on this machine");
+                output.WriteLine($"the network '{name}' has no data in the machine directory; a host in Development keeps its data in the project's folder .mosaik");
             return ExitCode.Success;
         });
         return command;

@@ -168,8 +168,8 @@ internal sealed class NodeSettings(SettingsSection section)
     public TimeSpan? ElectionTimeout { get; } = section.GetValue(nameof(ElectionTimeout), static text => (TimeSpan?)DurationText.Parse(text), null);
 
     /// <summary>
-    /// Where the node persists its identity, groups and collections. A relative path starts at the content root. Default: none, so everything is in
-    /// memory.
+    /// Where the node persists its identity, groups and collections. A relative path starts at the content root. Default: none, which a node
+    /// that stores data outside Development refuses.
     /// </summary>
     public string? DataDirectory { get; } = section.GetValue<string?>(nameof(DataDirectory), PathText.Read, null);
 

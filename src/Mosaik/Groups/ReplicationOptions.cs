@@ -17,7 +17,7 @@ public record ReplicationOptions
 {
     /// <summary>
     /// The safety mode: whether the group favors availability or consistency in a network partition. The default is derived from
-    /// <see cref="NetworkOptions.Replicas"/> if that is set, and is <see cref="Safety.Available"/> otherwise.
+    /// <see cref="NetworkOptions.Replicas"/>. Without it, a node on one machine uses a single voter, and a Rust-compatible node uses <see cref="Safety.Available"/>.
     /// </summary>
     [AffectsGroupId]
     public Safety Safety { get; init; } = Safety.Unspecified;
