@@ -113,6 +113,7 @@ public sealed class SilentPeerTests : IDisposable
             await _shop.StartAsync(1);
             Assert.Equal(start > 0, _shop.IdOf(1) is not null);
             await _shop[1].Collections.Map<string, int>("sessions", new() { IsStored = false }).SetAsync("alice", 1);
+            await _shop.Map(1).SetAsync("apples", 3); // only a stored group makes the node store its id
             await _shop.StopAsync(1);
         }
     });
