@@ -69,6 +69,7 @@ async function findPanelProblem({ expr, legendFormat }, network) {
 
 await Promise.all(shops.map(shop => shop.post('collections', {})));
 await first.post('stock', { count: 3 });
+await first.post('reviews', {});
 const traffic = generateTraffic();
 
 const dashboard = JSON.parse(readFileSync(`${docs}/grafana.json`, 'utf8'));
