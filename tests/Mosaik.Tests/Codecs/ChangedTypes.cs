@@ -43,7 +43,7 @@ internal static class ChangedTypes
     public sealed record EnumAppended(string Name, LongerTier Tier, int Credit, int Points);
 
     [WireName("shop::Customer")]
-    public sealed record MemberRenamed(string Name, Tier Tier, int Balance, int Points);
+    public sealed record MemberRenamed(string Name, Tier Tier, [FormerName("Credit")] int Balance, int Points);
 
     [WireName("shop::Customer")]
     public sealed record Inserted(string Name, string? Email, Tier Tier, int Credit, int Points);
