@@ -232,7 +232,7 @@ public sealed class PubSubTests
         await using var publisher = ToolProcess.Mosaik("pub", "--network", "e2e-escape", "--stream", "lines");
         await using var terminal = await Terminal.OpenAsync(
             80, "dotnet", Programs.Tool,
-            "sub", "--network", "e2e-escape", "--stream", "lines", "--peer", await publisher.AddressAsync());
+            "sub", "--rust-compatible", "--network", "e2e-escape", "--stream", "lines", "--peer", await publisher.AddressAsync());
         await publisher.WriteLineAsync("\e[2Jcleared");
         await terminal.WaitForTextAsync("[2Jcleared");
     }
