@@ -75,7 +75,7 @@ public sealed class TopTests
 
     [Theory]
     [InlineData("top")]
-    [InlineData("sub --stream s --stats > /dev/null")]
+    [InlineData("sub --rust-compatible --stream s --stats > /dev/null")]
     public async Task Closing_the_terminal_stops_a_command_gracefully(string command)
     {
         var code = Path.GetTempFileName();

@@ -109,6 +109,7 @@ internal static class DhtCommand
             Key = NodeOptions.NetworkKeyOption.ReadValue(parseResult),
             Relay = RelayMode.FromSetting(parseResult.GetValue(NodeOptions.Relays) ?? []),
             RelayToken = NodeOptions.GetRelayToken(parseResult),
+            Allow = Allowances.OpenNetwork, // a node without a key would otherwise stay on its machine, and reach no listed node
         };
         await using var network = await Network.StartAsync(id, options, cancellation);
         return await Task.WhenAll(entries.Select(async entry =>
