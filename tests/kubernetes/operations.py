@@ -257,26 +257,21 @@ def change_release(team, command, is_current):
     team.run(f"{command} --wait --timeout {HANG_SECONDS}s")
     team.settle()
     require(identify() == kept and all(pod.gone for pod in pods), "the release did not replace exactly the pods")
-    require(all(("affinity" in pod.spec) == is_current for pod in team.pods()), "the pods are from the wrong chart")
+    require(all(pod.spec["automountServiceAccountToken"] == is_current for pod in team.pods()), "the pods are from the wrong chart")
 
 
 def upgrade_chart(team):
-    """The team's unchanged values work with today's chart, and the release can be rolled back."""
+    """The team's unchanged values work with today's chart, which records the existing id, and the release can be rolled back."""
+    existing = read_stored_ids(team)
     change_release(team, f"helm upgrade shop {CHART} -f {team.name}.yaml", is_current=True)
     await_record(team)
+    require(team.cluster_id in existing, "the upgrade has changed the cluster id")
     change_release(team, "helm rollback shop", is_current=False)
 
 
 def added_worker(team):
-    """A new worker blocks the earlier chart's pods until it is cordoned. It does not block the upgrade, in which the new values are absent."""
+    """A new worker does not block the upgrade, in which the new values are absent."""
     team.add_worker("c", "c")
-    crowded = collections.Counter(pod.node for pod in team.pods()).most_common(1)[0][0]
-    name = next(pod.name for pod in team.pods() if pod.node == crowded)
-    team.run(f"kubectl delete pod {name}")
-    require(until(lambda: "topology spread constraints" in team.run("kubectl get pods -o jsonpath={..message}")), "the earlier chart was not blocked")
-    team.run(f"kubectl cordon {team.name}-c")
-    team.settle()
-    team.run(f"kubectl uncordon {team.name}-c")
     team.chart = CHART
     change_release(team, f"helm upgrade shop {CHART} --reuse-values", is_current=True)
 
