@@ -118,7 +118,7 @@ class Pod:
         self.link, self.address = f"pod{number}", f"10.77.{number // 250}.{number % 250 + 2}"
         self.log = WORK / f"logs/{self.namespace}.{self.name}.{number}.log"
         self.deleted, self.process, self.ready, self.gone, self.restarts, self.stop_seconds = threading.Event(), None, False, False, 0, None
-        self.exit_code, self.frozen_process, self.account = None, None, WORK / f"{self.link}-account"
+        self.exit_code, self.frozen_process, self.account, self.is_listed_ready = None, None, WORK / f"{self.link}-account", False
 
     def run(self):
         link = self.link
@@ -175,7 +175,8 @@ class Pod:
                     ready = passed or (ready and not failed)
                 elif failed:
                     return self.stop(probe)
-            if self.ready != (started and ready):
+            # The node controller marks the pods of a worker with late heartbeats as unready, and the kubelet corrects that.
+            if self.ready != (started and ready) or self.ready != self.is_listed_ready:
                 self.report("Running", running, started and ready)
         self.stop()
 
@@ -277,7 +278,7 @@ class Pod:
             conditions = [dict(type=kind, status=str(ready), lastTransitionTime=now()) for kind in ("Ready", "ContainersReady")]
             status = dict(phase=phase, podIP=self.address, conditions=conditions, containerStatuses=[container])
             api("PATCH", f"{self.api}/pods/{self.name}/status", {"metadata": {"uid": self.metadata["uid"]}, "status": status})
-        self.ready = ready
+        self.ready = self.is_listed_ready = ready
 
 
 def add_node(name, zone, labels, cores=8):
@@ -323,6 +324,8 @@ def sync_pods():
     for uid, pod in pods.items():
         if uid not in bound or "deletionTimestamp" in bound[uid]["metadata"]:
             pod.deleted.set()
+        else:
+            pod.is_listed_ready = any((c["type"], c["status"]) == ("Ready", "True") for c in bound[uid]["status"].get("conditions", []))
 
 
 def create_network():
