@@ -504,6 +504,7 @@ public sealed partial class NetworkGroups
         if (source is not null)
             driver.BackupPort?.MarkAsMigrationTarget(isMigrationPending: static () => false); // the group exists only with its whole state
         adapter.Traces = driver.Traces;
+        adapter.MarkInUse();
         return new GroupInstance<TCommand, TQuery, TResult>(driver, registration, adapter);
     }
 

@@ -58,6 +58,18 @@ public sealed class MachineReuseTests : IDisposable
     });
 
     [Fact]
+    public void Two_groups_cannot_share_a_state_machine_before_its_first_command() => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync();
+        var (machine, stateless) = (new Sum(), new NoOp());
+        await using var group = node.Groups.Join(GroupWorld.Key, machine);
+        Refuses(() => node.Groups.Join(GroupKey.FromSecret("another group"), machine), "still used by another group");
+        await using var sameGroup = node.Groups.Join(GroupWorld.Key, machine);
+        await using var first = node.Groups.Join(GroupKey.FromSecret("first election"), stateless);
+        await using var second = node.Groups.Join(GroupKey.FromSecret("second election"), stateless);
+    });
+
+    [Fact]
     public void A_state_machine_that_applied_no_command_can_be_reused() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();

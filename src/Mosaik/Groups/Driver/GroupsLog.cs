@@ -221,20 +221,10 @@ internal static partial class GroupsLog
         + "members must get one from another member.", EventName = "SaveFailed")]
     public static partial void SnapshotSaveFailed(ILogger logger, Exception error, GroupId group);
 
-    [LoggerMessage(4092, LogLevel.Warning,
-        "Group {Group:N}: a query result of type {Type} has a lazy sequence that cannot be copied, so later commands may change it. "
-        + "Declare the sequence as IEnumerable<T>, or return a list.")]
-    public static partial void QueryResultIsLazy(ILogger logger, GroupId group, string type);
-
     [LoggerMessage(4046, LogLevel.Warning,
         "Group {Group:N}: the log has grown to {Megabytes} MiB ({Entries} commands). It is never compacted, "
         + "because new members replay all of it. To enable log compaction, implement ISnapshotable<TState>.")]
     public static partial void LogIsLarge(ILogger logger, GroupId group, long megabytes, ulong entries);
-
-    [LoggerMessage(4048, LogLevel.Warning,
-        "Group {Group:N}: the {Machine} instance is also used by another group, so both groups modify its state. "
-        + "Give each group its own state machine instance.")]
-    public static partial void MachineIsShared(ILogger logger, GroupId group, string machine);
 
     [LoggerMessage(4049, LogLevel.Warning,
         "Group {Group:N}: this node steps down as leader, because its clock differs from that of most members and "

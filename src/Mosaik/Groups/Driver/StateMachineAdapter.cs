@@ -35,7 +35,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     private IBuiltInMachine<TCommand>? _builtIn;
     private GroupContext? _context;
     private ApplicationSnapshots? _applicationSnapshots; // null for a built-in data type, and without snapshots
-    private bool _hasReportedLazyResult;
     private bool _splitsBatches;
     private StateMachineUsage _usage; // detects an instance that is shared, or has state from an earlier group
     private TCommand[] _decodedCommands = []; // reused for each batch; stays unfilled for an in-place state machine
@@ -142,19 +141,16 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>
     /// Attaches the state machine to a group. If the state machine still has state from an earlier group, the loop resets that state first.
     /// </summary>
-    /// <exception cref="MosaikConfigurationException">The state machine has state, and is still in use or cannot be reset.</exception>
+    /// <exception cref="MosaikConfigurationException">The state machine is still in use, or has state and cannot be reset.</exception>
     public void Attach(GroupContext context)
     {
-        if (_usage.HasState && _usage.IsInGroup)
+        if (_usage.IsInGroup && Machine is not NoOp)
             throw CreateUnusableMachineError("is still used by another group, or by one that is being left. Give each group its own "
                 + "state machine, and await DisposeAsync before rejoining");
         if (_usage.HasState && Machine is not IResettable)
             throw CreateUnusableMachineError("still has the state of an earlier group. Pass a new state machine or a factory, or "
                 + "implement IResettable");
-        if (_usage.IsInGroup)
-            GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
         _context = context;
-        _usage.Loop = context.Loop;
         context.ApplyWatchdog.StateMachineType = MachineType;
         context.ApplyWatchdog.IsBuiltIn = BuiltIn is not null;
         if (BuiltIn is null)
@@ -170,19 +166,16 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             context.PrepareStateMachine = ResetForReuse;
     }
 
+    /// <summary>Reserves the state machine for this group. A join that fails earlier leaves it free for another attempt.</summary>
+    public void MarkInUse() => _usage.Loop = Loop;
+
     public MachineCodecs<TCommand, TQuery, TResult> CreateCodecs(DatumFormat format) => new(Machine, format);
 
     /// <summary>Answers a local query without serializing it.</summary>
     public TResult Query(TQuery query)
     {
         Invariant.Holds(Loop is { IsCurrent: true });
-        if (_builtIn is not null)
-            return Machine.Query(query);
-        var result = QueryResultCopier.Copy(RunQuery(query), out var isComplete);
-        if (!isComplete && !_hasReportedLazyResult && _context is { } context)
-            GroupsLog.QueryResultIsLazy(context.Logger, GroupId, typeof(TResult).GetDisplayName());
-        _hasReportedLazyResult |= !isComplete;
-        return result;
+        return _builtIn is not null ? Machine.Query(query) : QueryResultCopier.Copy(RunQuery(query));
     }
 
     public bool IsStepOver() => Budget?.IsOver() == true;

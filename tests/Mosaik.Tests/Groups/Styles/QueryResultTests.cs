@@ -4,7 +4,6 @@ using Mosaik.Groups;
 using Mosaik.Groups.Driver.States;
 using Mosaik.Primitives;
 using Mosaik.Testing;
-using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Groups.Styles;
 
@@ -12,7 +11,6 @@ namespace Mosaik.Tests.Groups.Styles;
 public sealed class QueryResultTests : IDisposable
 {
     private readonly SimulatedWorld _world = new();
-    private readonly ListLogger _log = new();
 
     public void Dispose() => _world.Dispose();
 
@@ -25,14 +23,14 @@ public sealed class QueryResultTests : IDisposable
         Assert.Equal(["B", "A"], await QueryThenWriteAsync<IEnumerable<string>>(static counts => counts.Keys, format));
         Assert.Equal([2, 2], await QueryThenWriteAsync(static counts => counts.Select(static pair => 2 * pair.Value), format));
         Assert.Equal(2, (await QueryThenWriteAsync(static counts => new Report(counts), format)).Counts.Count);
-        Assert.DoesNotContain(_log.Lines, static line => line.Id == 4092);
     });
 
     [Fact]
-    public void A_lazy_sequence_that_cannot_be_copied_is_reported() => _world.Run(async () =>
+    public void A_lazy_sequence_that_cannot_be_copied_is_refused() => _world.Run(async () =>
     {
-        Assert.Equal(3, (await QueryThenWriteAsync(static counts => counts.Keys.Order(StringComparer.Ordinal), DatumFormat.Json())).Count());
-        Assert.Single(_log.Lines, static line => line.Id == 4092);
+        var error = await Assert.ThrowsAsync<InvalidOperationException>(() => QueryThenWriteAsync(static counts => counts.Keys.Order(StringComparer.Ordinal), DatumFormat.Json()));
+        Assert.Contains("Declare the sequence as IEnumerable<T>", error.Message, StringComparison.Ordinal);
+        Assert.Equal(["A", "B"], await QueryThenWriteAsync<IEnumerable<string>>(static counts => counts.Keys.Order(StringComparer.Ordinal), DatumFormat.Json()));
     });
 
     [Fact]
@@ -56,12 +54,11 @@ public sealed class QueryResultTests : IDisposable
         var bids = new SortedDictionary<int, List<Cell>>(Comparer<int>.Create(static (first, second) => second.CompareTo(first))) { [1] = [], [2] = [scores["zoe"]] };
         var keyed = new HashSet<Cell> { new() };
         var (scoresCopy, bidsCopy, keyedCopy, grid, list, lazy) = QueryResultCopier.Copy(
-            (scores, bids, keyed, new[,] { { Cell.None, scores["zoe"] } }, ImmutableList.Create(scores["zoe"]), scores.Values.Take(1)), out var isComplete);
+            (scores, bids, keyed, new[,] { { Cell.None, scores["zoe"] } }, ImmutableList.Create(scores["zoe"]), scores.Values.Take(1)));
         scores["zoe"].Value = 9;
         bids[2].Clear();
         bids.Add(3, []);
 
-        Assert.True(isComplete);
         Assert.Equal(["zoe", "ann"], scoresCopy.Keys);
         Assert.Equal((1, "kept"), (scoresCopy["ZOE"].Value, scoresCopy["ZOE"].Note));
         Assert.Same(Cell.None, scoresCopy["ann"]);
@@ -75,14 +72,14 @@ public sealed class QueryResultTests : IDisposable
     public void A_long_chain_is_copied_without_recursion()
     {
         var chain = new LinkedList<int>(Enumerable.Range(0, 200_000));
-        var copy = QueryResultCopier.Copy(chain, out _);
+        var copy = QueryResultCopier.Copy(chain);
         chain.Clear();
         Assert.Equal(Enumerable.Range(0, 200_000), copy);
     }
 
     private async Task<T> QueryThenWriteAsync<T>(Func<Dictionary<string, int>, T> query, DatumFormat format)
     {
-        await using var node = await _world.StartAsync("shop", new() { Replicas = 1, Format = format, LoggerFactory = _log });
+        await using var node = await _world.StartAsync("shop", new() { Replicas = 1, Format = format });
         var group = node.Groups.Join(GroupWorld.Key, new Counts<T>(query));
         await group.When.Online();
         await group.ExecuteManyAsync(["B", "A"]);

@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.States;
@@ -20,20 +21,16 @@ internal sealed class QueryResultCopier
 
     private readonly Dictionary<object, object> _copies = new(ReferenceEqualityComparer.Instance);
     private readonly Stack<object> _shallowCopies = []; // a linked list would overflow the call stack
-    private bool _hasLazySequence;
 
-    /// <param name="result">The result.</param>
-    /// <param name="isComplete">False if the result still has a lazy sequence, because its declared type cannot hold an array.</param>
-    public static T Copy<T>(T result, out bool isComplete)
+    /// <exception cref="InvalidOperationException">The result has a lazy sequence whose declared type cannot hold an array.</exception>
+    public static T Copy<T>(T result)
     {
-        isComplete = true;
         if (result is null || !RuntimeFeature.IsDynamicCodeSupported || GetPlan(typeof(T).IsValueType ? typeof(T) : result.GetType()).IsShared)
             return result;
         var copier = new QueryResultCopier();
         var copy = copier.CopyShallowly(result, typeof(T));
         while (copier._shallowCopies.TryPop(out var shallowCopy))
             copier.CopyMembers(shallowCopy);
-        isComplete = !copier._hasLazySequence;
         return (T)copy;
     }
 
@@ -70,8 +67,8 @@ internal sealed class QueryResultCopier
     {
         if (!declaredType.IsAssignableFrom(itemType.MakeArrayType()))
         {
-            _hasLazySequence = true;
-            return sequence;
+            throw new InvalidOperationException($"The query's result has a lazy {declaredType.GetDisplayName()}, which cannot be copied, so later "
+                + "commands would change it. Declare the sequence as IEnumerable<T>, or return a list.");
         }
 
         object?[] items = [.. sequence.Cast<object?>()];
