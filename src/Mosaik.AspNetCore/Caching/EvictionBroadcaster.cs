@@ -5,6 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.Hosting.Driver;
+using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Streams;
 using Mosaik.Waiting;
@@ -25,6 +26,7 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
     // Each tag is wrapped in an array, so that WithShardTag need not allocate for an entry without other tags.
     private static readonly string[][] ShardTags = [.. "0123456789abcdef".Select(static digit => new[] { $"mosaik/part/{digit}" })];
 
+    private readonly Network _node;
     private readonly Broadcast<string> _broadcast;
     private readonly ILogger _logger;
     private readonly Signal _gapDetected, _shardDelay;
@@ -40,8 +42,8 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         _logger = provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.AspNetCore.Caching") ?? NullLogger.Instance;
         _gapDetected = new Signal();
         _shardDelay = new Signal(timeProvider: provider.Clock); // never set, so it serves only as a timer
-        var node = provider.RequireNode(nameof(MosaikCachingExtensions.AddMosaikOutputCache));
-        _broadcast = node.Streams.Broadcast<string>(broadcastName, new BroadcastOptions { Format = DatumFormat.Postcard, AllowsStaleReads = true });
+        _node = provider.RequireNode(nameof(MosaikCachingExtensions.AddMosaikOutputCache));
+        _broadcast = _node.Streams.Broadcast<string>(broadcastName, new BroadcastOptions { Format = DatumFormat.Postcard, AllowsStaleReads = true });
         _loops = Task.WhenAll(TaskScheduler.Default.StartApplicationCode(ListenAsync), TaskScheduler.Default.StartApplicationCode(EvictShardsAsync));
     }
 
@@ -78,10 +80,7 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         await _loops.ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Broadcasts an eviction. If the node has stopped, the method logs a warning instead of throwing, so that the caller sees the outcome
-    /// of the local eviction.
-    /// </summary>
+    /// <summary>Broadcasts an eviction. Throws if the node has stopped and other servers would keep the old response.</summary>
     private async ValueTask SendAsync(string tag)
     {
         try
@@ -90,7 +89,8 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         }
         catch (ChannelClosedException)
         {
-            EvictionNotSent(_logger, _broadcast.Name);
+            if (!_node.Discovery.Driver.InitialSync.IsStandalone)
+                throw new NetworkClosedException();
         }
     }
 
@@ -166,8 +166,4 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
     [LoggerMessage(7202, LogLevel.Warning,
         "{Cache} failed to apply an invalidation from another server. Its store may hold a stale response.", EventName = "Failed")]
     private static partial void EvictionFailed(ILogger logger, Exception error, string cache);
-
-    [LoggerMessage(7207, LogLevel.Warning,
-        "{Cache} could not send an eviction, because the node has stopped. Other servers may serve the old response until it expires.", EventName = "NotSent")]
-    private static partial void EvictionNotSent(ILogger logger, string cache);
 }

@@ -6,8 +6,8 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 internal static partial class HybridLog
 {
     [LoggerMessage(7231, LogLevel.Warning,
-        "HybridCache failed to access its L2 (distributed) cache. A failed read counts as a miss. After a failed write, other "
-        + "servers may read the previous value from that cache ({Suppressed} similar messages suppressed).")]
+        "HybridCache failed to access its L2 (distributed) cache. A failed read counts as a miss. After a failed write, the "
+        + "servers ignore the previous value in that cache ({Suppressed} similar messages suppressed).")]
     public static partial void SecondLevelFailed(ILogger logger, Exception error, int suppressed);
 
     [LoggerMessage(7232, LogLevel.Warning,
@@ -15,8 +15,8 @@ internal static partial class HybridLog
     public static partial void NotCached(ILogger logger, Exception? error, string reason, int suppressed);
 
     [LoggerMessage(7233, LogLevel.Warning,
-        "HybridCache could not send an invalidation, because the node has stopped. Other servers may serve the old value until it "
-        + "expires ({Suppressed} similar messages suppressed).")]
+        "HybridCache could not send a change, because the node has stopped. If there are other servers, removals and SetAsync now "
+        + "throw. Finish that work before the host stops ({Suppressed} similar messages suppressed).")]
     public static partial void NotSent(ILogger logger, int suppressed);
 
     [LoggerMessage(7235, LogLevel.Warning,

@@ -122,6 +122,7 @@ internal sealed partial class MosaikHybridCache
         if (request.WritableL2 is { } secondLevel && FitsSecondLevel(bytes) && _generations.AreCurrent(dependencies))
         {
             var entry = new StoredEntry(createdAt, NowTicks + settings.Expiration.Ticks, request.Tags, bytes);
+            await AnnounceAsync(keyGeneration, entry).ConfigureAwait(false);
             _ = RunBackgroundWriteAsync(() => WriteSecondLevelAsync(secondLevel, request.Key, entry, keyGeneration, isReplacement: false));
         }
 
@@ -141,19 +142,21 @@ internal sealed partial class MosaikHybridCache
     private async Task<Payload<T>?> FindRemoteAsync<T>(SharedLoad<T> load, Request request)
     {
         var generation = load.Dependencies[0];
+
+        // Skip shared values that this server set itself: once its memory cache has evicted such a value, the lookup must miss. Also skip the
+        // value of a generation that was invalidated while the load acquired its dependencies, because a later caller may have joined then.
+        var mayUseSharedValue = request.CanReadSharedValues && !_generations.IsCreatedLocally(generation) && _generations.IsCurrent(generation);
         var entry = request.ReadableL2 is { } secondLevel ? await ReadSecondLevelAsync(secondLevel, load, request).ConfigureAwait(false) : null;
         try
         {
-            // Skip shared values that this server set itself: once its memory cache has evicted such a value, the lookup must miss.
-            var mayUseSharedValue = request.CanReadSharedValues && !_generations.IsCreatedLocally(generation);
             var sharedValue = mayUseSharedValue ? await _sharedValues.FindAsync(generation, request.Key).ConfigureAwait(false) : null;
             var isL2UpToDate = entry is not null && sharedValue is not null && entry.CreatedAt >= sharedValue.Entry.CreatedAt;
             if (sharedValue is not null && !isL2UpToDate && sharedValue.TypeDigest == SharedValue.GetTypeDigest<T>())
             {
+                load.Dependencies = [.. load.Dependencies, .. sharedValue.TagGenerations];
                 if (!_generations.AreCurrent(sharedValue.TagGenerations))
                     return null;
                 entry = sharedValue.Entry;
-                load.Dependencies = [.. load.Dependencies, .. sharedValue.TagGenerations];
             }
 
             if (entry is null || entry.ExpiresAt <= NowTicks)

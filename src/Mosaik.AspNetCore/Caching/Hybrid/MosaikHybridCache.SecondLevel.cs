@@ -7,6 +7,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// Keeps stale values out of the L2 (second-level) cache. L2 has no compare-and-swap, so a slow write can overwrite a newer one. Every key
 /// and tag has a generation, a cluster-wide version number that changes on each set or removal. After writing, a server checks the
 /// generation. If it has changed, the server repairs L2 with the latest value, which <c>SetAsync</c> replicates in <see cref="SharedValues"/>.
+/// Until then, readers recognize the stale entry by its announcement (see <see cref="Generations"/>).
 /// <para>
 /// Removing a tag deletes no entries. It writes the tag's mark to L2: a timestamp that invalidates all older entries with that tag. A missing
 /// mark invalidates them too, because L2 may have evicted it. A server that writes an entry therefore also writes ("restores") the missing
@@ -29,8 +30,11 @@ internal sealed partial class MosaikHybridCache
         try
         {
             var entry = await secondLevel.ReadAsync(request.Key, load.Token).ConfigureAwait(false);
-            if (entry is null || entry.ExpiresAt <= NowTicks || IsOversized(entry.Value))
+            if (entry is null || entry.ExpiresAt <= NowTicks || IsOversized(entry.Value)
+                || await _generations.IsOutdatedAsync(request.KeyId, entry).ConfigureAwait(false))
+            {
                 return null;
+            }
 
             // Record the tags' current generations before reading their marks. A concurrent tag removal that has not written its mark yet
             // then still invalidates the loaded value, by changing the generation.
@@ -92,18 +96,31 @@ internal sealed partial class MosaikHybridCache
         }
     }
 
+    private Task AnnounceAsync(Dependency generation, StoredEntry? entry, bool isRepair = false) =>
+        entry is null ? Task.CompletedTask : WarnIfNodeStoppedAsync(_generations.AnnounceAsync(generation, entry, isRepair, NowTicks));
+
     /// <summary>
-    /// Writes an entry, or removes the key if the entry is null. If the key's generation has changed meanwhile, the write may have
+    /// Writes an announced entry, or removes the key if the entry is null. If the key's generation has changed meanwhile, the write may have
     /// overwritten a newer value. The method then writes the current generation's value, or removes the key if that generation has no
     /// value. Tag removals need no such repair, because a mark also invalidates an older entry that is written late.
     /// </summary>
-    private async Task WriteSecondLevelAsync(SecondLevelCache secondLevel, string key, StoredEntry? entry, Dependency generation, bool isReplacement)
+    private async Task WriteSecondLevelAsync(
+        SecondLevelCache secondLevel, string key, StoredEntry? entry, Dependency generation, bool isReplacement, bool isRepair = false)
     {
         for (var attempt = 1; ; attempt++)
         {
+            if (isRepair)
+                await AnnounceAsync(generation, entry, isRepair).ConfigureAwait(false);
+
             // Check the generation even if the write fails, because the L2 cache may still have applied it.
-            await AwaitAndLogFailureAsync(secondLevel.WriteAsync(key, IsOversized(entry?.Value) ? null : entry, NowTicks)).ConfigureAwait(false);
+            var isWritten = await AwaitAndLogFailureAsync(secondLevel.WriteAsync(key, IsOversized(entry?.Value) ? null : entry, NowTicks)).ConfigureAwait(false);
+            if (!isWritten && isReplacement)
+                await WarnIfNodeStoppedAsync(_generations.RecordFailedWriteAsync(generation.Id, GetNextTimestamp())).ConfigureAwait(false);
             var currentGeneration = _generations.Find(generation.Id);
+
+            // The entry has arrived before the next change of its key, so that change will remove or replace it.
+            if (isWritten && entry is not null && !isRepair && currentGeneration == generation)
+                _ = WarnIfNodeStoppedAsync(_generations.WithdrawAsync(generation.Id, entry));
             if (attempt == MaxAttempts)
             {
                 _ = RunBackgroundWriteAsync(() => RepairLaterAsync(secondLevel, key));
@@ -117,7 +134,7 @@ internal sealed partial class MosaikHybridCache
             // Repair with the current value. The last attempt always removes the key, because a removal cannot leave a stale value.
             generation = currentGeneration;
             entry = null;
-            isReplacement = true;
+            isReplacement = isRepair = true;
             if (attempt + 1 < MaxAttempts)
                 await AwaitAndLogFailureAsync(SetEntryToCurrentValueAsync()).ConfigureAwait(false);
         }
@@ -142,7 +159,7 @@ internal sealed partial class MosaikHybridCache
         _delayedRepairs.TryRemove(key, out _);
         var currentGeneration = _generations.Find(Generations.GetKeyId(key));
         if (await _sharedValues.FindAsync(currentGeneration, key).ConfigureAwait(false) is { } value)
-            await WriteSecondLevelAsync(secondLevel, key, value.Entry, currentGeneration, isReplacement: true).ConfigureAwait(false);
+            await WriteSecondLevelAsync(secondLevel, key, value.Entry, currentGeneration, isReplacement: true, isRepair: true).ConfigureAwait(false);
     }
 
     /// <summary>Removes a key from L2 and invalidates the copies read from it, even after a failure: the removal may have been applied.</summary>
@@ -179,15 +196,18 @@ internal sealed partial class MosaikHybridCache
         Interlocked.Decrement(ref _backgroundWriteCount);
     }
 
-    private async Task AwaitAndLogFailureAsync(Task operation)
+    /// <summary>Returns whether the operation has succeeded.</summary>
+    private async Task<bool> AwaitAndLogFailureAsync(Task operation)
     {
         try
         {
             await operation.ConfigureAwait(false);
+            return true;
         }
         catch (Exception e)
         {
             WarnSecondLevelFailed(e);
+            return false;
         }
     }
 

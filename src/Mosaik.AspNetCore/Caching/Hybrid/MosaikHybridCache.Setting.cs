@@ -82,8 +82,9 @@ internal sealed partial class MosaikHybridCache
             var shareTask = willShareValue
                 ? _sharedValues.AddAsync(generation, key, new SharedValue(SharedValue.GetTypeDigest<T>(), tagGenerations, entry), sharedLifetime)
                 : Task.CompletedTask;
+            var announceTask = AnnounceAsync(generation, shouldStoreInL2 ? entry : null);
             publishTask = ChangeGenerationAsync(
-                key, () => Task.WhenAll(shareTask, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
+                key, () => Task.WhenAll(shareTask, announceTask, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
             if (payload is not null)
                 StoreInMemory(request, new MemoryEntry<T>(payload, [generation, .. tagGenerations]), bytes, request.Settings.LocalExpiration);
         }
@@ -95,13 +96,16 @@ internal sealed partial class MosaikHybridCache
 
         // 4. Once the generation is published, update L2.
         await publishTask.ConfigureAwait(false);
-        if (request.WritableL2 is not { } secondLevel)
-            return;
-        var l2Entry = willShareValue ? entry : null; // null removes the old value
-        var writeTask = AwaitAndLogFailureAsync(WriteSecondLevelAsync(secondLevel, key, l2Entry, generation, isReplacement: true));
+        if (request.WritableL2 is { } secondLevel)
+        {
+            var l2Entry = willShareValue ? entry : null; // null removes the old value
+            var writeTask = AwaitAndLogFailureAsync(WriteSecondLevelAsync(secondLevel, key, l2Entry, generation, isReplacement: true));
 
-        // Both tasks log their failures, so only the cancellation is suppressed.
-        await Task.WhenAll(restoreMarksTask, writeTask).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // Both tasks log their failures, so only the cancellation is suppressed.
+            await Task.WhenAll(restoreMarksTask, writeTask).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        ThrowIfNotSent();
     }
 
     private ValueTask WaitForPendingSetAsync(string key) =>

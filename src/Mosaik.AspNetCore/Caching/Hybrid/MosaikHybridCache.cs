@@ -38,6 +38,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 {
     private readonly Lock _lock = new();
     private readonly HybridCacheOptions _options;
+    private readonly Network _node;
     private readonly IMemoryCache _memory;
     private readonly SecondLevelCache? _secondLevel;
     private readonly SerializerResolver _serializers;
@@ -52,10 +53,12 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private readonly ConcurrentDictionary<(string Key, HybridCacheEntryFlags Flags, Type Type), object> _pendingLoads = new();
     private long _lastTimestamp;
     private bool _hasWarnedOfOpenNetwork;
+    private volatile bool _hasUnsentChange;
 
     public MosaikHybridCache(IServiceProvider services, HybridCacheOptions options, Network node, string name, bool isKeyed = false)
     {
         _options = options;
+        _node = node;
         IsKeyed = isKeyed;
         _memory = services.GetRequiredService<IMemoryCache>();
         _serializers = new SerializerResolver(services);
@@ -129,6 +132,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         await ChangeGenerationAsync(key, () => _generations.InvalidateAsync(Generations.GetKeyId(key))).ConfigureAwait(false);
         if (secondLevel is not null)
             await RemoveSecondLevelAsync(secondLevel, key).WaitAsync(cancellationToken).ConfigureAwait(false);
+        ThrowIfNotSent();
     }
 
     public override async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
@@ -148,6 +152,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         await WarnIfNodeStoppedAsync(Task.WhenAll(replicateTimeTask, _generations.InvalidateAsync(id))).ConfigureAwait(false);
         if (secondLevel is not null)
             await MarkRemovedAsync(secondLevel, tag).WaitAsync(cancellationToken).ConfigureAwait(false);
+        ThrowIfNotSent();
     }
 
     /// <summary>Invalidates all keys or tags concurrently. The base class would wait for each acknowledgement in turn.</summary>
@@ -257,10 +262,18 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         }
         catch (Exception e) when (e is NetworkClosedException or ChannelClosedException or ObjectDisposedException)
         {
+            _hasUnsentChange = true;
             _handover?.Revoke(); // an invalidation may be lost, so the next service provider must not reuse the memory cache
             if (_logLimiter.ShouldLog(nameof(HybridLog.NotSent), out var suppressed))
                 HybridLog.NotSent(_logger, suppressed);
         }
+    }
+
+    /// <summary>Fails a removal or a set after the node has stopped, because other servers would keep the old value.</summary>
+    private void ThrowIfNotSent()
+    {
+        if (_hasUnsentChange && !_node.Discovery.Driver.InitialSync.IsStandalone)
+            throw new NetworkClosedException();
     }
 
     private void WarnNotCached(string reason, Exception? error = null)

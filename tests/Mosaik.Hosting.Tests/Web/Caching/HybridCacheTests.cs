@@ -84,21 +84,56 @@ public sealed partial class HybridCacheTests
         await Hosts.StopAsync(host);
     }
 
-    [Fact]
-    public async Task A_late_write_that_servers_read_before_it_was_undone_is_invalidated()
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task No_server_reads_a_late_write_after_the_removal_has_completed(bool isSet)
     {
         var level = new HeldCache { Holds = static (key, _) => key == "k" };
         await using var farm = await StartAsync(level);
-        var caches = farm.All<HybridCache>();
-        await ReadAsync(caches[1], "k", "old");
+        var late = isSet ? farm.Service<HybridCache>(1).SetAsync("k", "old").AsTask() : ReadAsync(farm.Service<HybridCache>(1), "k", "old");
         await level.HasBegun.Task.WaitAsync(BusyMachine.Timeout);
-        await caches[0].RemoveAsync("k");
-        var reading = level.BeforeNextRemoval(() => Task.WhenAll(caches.Select(static cache => ReadAsync(cache, "k", "new"))));
+        await farm.Service<HybridCache>(0).RemoveAsync("k");
+
+        // The writer cannot undo its write until this has finished, as if it had crashed. One reader has started after the removal.
+        var reading = level.BeforeNextRemoval(async () =>
+        {
+            await farm.StopAsync(2);
+            await farm.LaunchAsync(2);
+            Assert.True(level.Get("k").AsSpan().EndsWith("old"u8));
+            return await Task.WhenAll(farm.All<HybridCache>().Select(static cache => cache.GetOrCreateAsync<string?>("k", static _ => default, Peek).AsTask()));
+        });
         level.Release.SetResult();
 
-        Assert.Equal(["old", "old", "old"], await reading.WaitAsync(BusyMachine.Timeout));
-        foreach (var cache in caches)
-            await BusyMachine.UntilAsync(async () => await ReadAsync(cache, "k", "new") == "new");
+        Assert.All(await reading.WaitAsync(BusyMachine.Timeout), Assert.Null);
+        await late;
+    }
+
+    [Fact]
+    public async Task No_server_reads_the_old_value_after_a_set_has_failed_in_the_second_level()
+    {
+        var level = new HeldCache { Holds = static (_, value) => value.AsSpan().EndsWith("fails"u8) ? throw new IOException() : false };
+        await using var farm = await StartAsync(level);
+        var caches = farm.All<HybridCache>();
+        await caches[0].SetAsync("k", "old");
+        await caches[0].SetAsync("k", "fails");
+        await using var values = Values(farm.Service<Network>(0));
+        await values.ClearAsync(); // the shared value expires after a minute
+
+        Assert.Null(await caches[1].GetOrCreateAsync<string?>("k", static _ => default, Peek));
+        await caches[0].SetAsync("k", "new");
+        await values.ClearAsync();
+        Assert.Equal("new", await ReadAsync(caches[1], "k", "loaded"));
+    }
+
+    [Fact]
+    public async Task A_change_throws_if_the_stopped_node_cannot_tell_the_other_servers()
+    {
+        await using var farm = await StartAsync(hasSecondLevel: false);
+        var cache = farm.Service<HybridCache>(0);
+        await farm.Service<Network>(0).DisposeAsync();
+        await Assert.ThrowsAsync<Networking.NetworkClosedException>(() => cache.RemoveAsync("k").AsTask());
+        await Assert.ThrowsAsync<Networking.NetworkClosedException>(() => cache.RemoveByTagAsync("of k").AsTask());
+        await Assert.ThrowsAsync<Networking.NetworkClosedException>(() => cache.SetAsync("k", "new").AsTask());
+        Assert.Equal("loaded", await ReadAsync(cache, "k", "loaded"));
     }
 
     [Fact]
@@ -389,7 +424,7 @@ public sealed partial class HybridCacheTests
         public Task<T> BeforeNextRemoval<T>(Func<Task<T>> act)
         {
             var result = new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
-            _beforeRemoval = async () => result.SetResult(await act());
+            _beforeRemoval = () => act().ContinueWith(result.SetFromTask, TaskScheduler.Default);
             return result.Task;
         }
 

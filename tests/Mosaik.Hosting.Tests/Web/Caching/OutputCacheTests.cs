@@ -40,8 +40,8 @@ public sealed class OutputCacheTests
         await farm.StopAsync(0, isKilled: true);
         await BusyMachine.UntilAsync(async () => await farm.GetAsync(1, "/other") == "3");
 
-        farm.Service<Network>(2).Abort();
-        await stores[2].EvictByTagAsync("price", default);
+        await farm.Service<Network>(2).DisposeAsync();
+        await Assert.ThrowsAsync<Networking.NetworkClosedException>(() => stores[2].EvictByTagAsync("price", default).AsTask());
     }
 
     private Farm Shop() => new(
