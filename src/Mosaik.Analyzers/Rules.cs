@@ -54,10 +54,10 @@ internal static class Rules
         "MOSAIK015", "A retry of an insert with a new id must check IsSafeToRepeat", "This retry of {0} can insert its row twice, because a failed call may have taken effect, and each call gets a new id. Retry only if IsTransient and IsSafeToRepeat are true.");
 
     public static DiagnosticDescriptor ChangedCapture { get; } = Create(
-        "MOSAIK016", "A variable that a transaction captures must not change before the transaction is awaited", "'{0}' changes before the transaction is awaited, but this function can run later or again, and then reads the new value. Copy the variable to a local that does not change, or await the transaction first.");
+        "MOSAIK016", "A variable that a transaction captures must not change before the transaction is awaited", "'{0}' changes before the transaction is awaited, but this function can run later or again, and then reads the new value. Copy the variable to a local that does not change, or await the transaction first.", DiagnosticSeverity.Error);
 
-    private static DiagnosticDescriptor Create(string id, string title, string message) => new(
-        id, title, message, "Mosaik", DiagnosticSeverity.Warning, isEnabledByDefault: true, helpLinkUri: $"{Page}#{id.ToLowerInvariant()}");
+    private static DiagnosticDescriptor Create(string id, string title, string message, DiagnosticSeverity severity = DiagnosticSeverity.Warning) => new(
+        id, title, message, "Mosaik", severity, isEnabledByDefault: true, helpLinkUri: $"{Page}#{id.ToLowerInvariant()}");
 
     // A release records the address of the repository that it was built from. Other builds link to the page's path in the checkout.
     private static string LocateManual()

@@ -53,7 +53,7 @@ internal static class CaseProject
         var compilation = await document.Project.GetCompilationAsync();
         Assert.NotNull(compilation);
         var all = await compilation.WithAnalyzers([new MosaikAnalyzer()]).GetAllDiagnosticsAsync();
-        var errors = all.Where(static each => each.Severity == DiagnosticSeverity.Error || each.Id == "AD0001").ToList();
+        var errors = all.Where(static each => (each.Severity == DiagnosticSeverity.Error && each.Descriptor.Category != "Mosaik") || each.Id == "AD0001").ToList();
         Assert.True(errors.Count == 0, string.Join('\n', errors));
         return [.. all.Where(static each => each.Descriptor.Category == "Mosaik")];
     }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using Microsoft.CodeAnalysis;
 
 namespace Mosaik.Analyzers.Tests;
 
@@ -47,9 +48,9 @@ public sealed partial class RuleTests
     public void Every_rule_has_a_case() => Assert.Equal(Ids, FindIds(string.Concat(Directory.GetFiles(Folder).Select(File.ReadAllText))));
 
     [Fact]
-    public void Every_rule_is_a_warning_that_links_to_its_section() => Assert.All(new MosaikAnalyzer().SupportedDiagnostics, static rule =>
+    public void Every_rule_has_its_severity_and_links_to_its_section() => Assert.All(new MosaikAnalyzer().SupportedDiagnostics, static rule =>
     {
-        Assert.Equal(Microsoft.CodeAnalysis.DiagnosticSeverity.Warning, rule.DefaultSeverity);
+        Assert.Equal(rule.Id == "MOSAIK016" ? DiagnosticSeverity.Error : DiagnosticSeverity.Warning, rule.DefaultSeverity);
         Assert.EndsWith("docs/guides/analyzer.md#" + rule.Id, rule.HelpLinkUri, StringComparison.OrdinalIgnoreCase);
         Assert.Contains("## " + rule.Id, File.ReadLines(Repository.PathOf("docs", "guides", "analyzer.md")));
     });
