@@ -57,8 +57,8 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
 
     /// <summary>
     /// The required value of the <c>sub</c> claim. Null (the default) requires the node's id, unless
-    /// <see cref="NodeClaim"/> is set. If you set this without <see cref="NodeClaim"/>, <b>any node can copy the
-    /// token</b> from another node's peer entry and be admitted.
+    /// <see cref="NodeClaim"/> is set. Without <see cref="NodeClaim"/>, any node could copy the token from another node's peer
+    /// entry, so the validator then throws unless <see cref="AllowSharedTokens"/> is set.
     /// </summary>
     public string? Subject { get; init; }
 
@@ -69,8 +69,8 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
     public string? NodeClaim { get; init; }
 
     /// <summary>
-    /// Whether to suppress the warning that is logged when <see cref="Subject"/> is set without <see cref="NodeClaim"/>. That configuration
-    /// admits any node that copies a valid token. Set this property to true if that is intended. The default is false.
+    /// Whether <see cref="Subject"/> may be set without <see cref="NodeClaim"/>. That configuration admits <b>any node that copies a valid
+    /// token</b>. The default is false, so that it throws <see cref="MosaikConfigurationException"/>.
     /// </summary>
     public bool AllowSharedTokens { get; init; }
 
@@ -163,6 +163,9 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
     private string? GetRejectionReason(ReadOnlySpan<byte> ticket, PeerEntry peer, out Expiration expiration)
     {
         ArgumentNullException.ThrowIfNull(peer);
+
+        // An access rule or another validator can call this one, where the node cannot refuse it in advance.
+        TicketWarnings.ThrowIfUnsafe([this]);
         expiration = default;
         if (!SignedToken.TryRead(ticket, out var token))
             return "is not a signed JSON Web Token";

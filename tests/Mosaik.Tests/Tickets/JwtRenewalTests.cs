@@ -21,6 +21,7 @@ public sealed class JwtRenewalTests
         Assert.Throws<MosaikConfigurationException>(() => w.Server.Streams.Produce("s", new ProducerOptions<int> { Tickets = [members, shared] }));
         Assert.Throws<MosaikConfigurationException>(() => w.Listen(new() { Tickets = [shared] }));
         Assert.Throws<MosaikConfigurationException>(() => w.Server.Groups.Join(GroupKey.FromSecret("key"), new() { Tickets = [shared] }));
+        Assert.Throws<MosaikConfigurationException>(() => w.Server.Collections.Cache<int, int>("c", new() { Tickets = [shared] }));
         Assert.Equal(shared.Signature, (shared with { AllowSharedTokens = true }).Signature);
     });
 

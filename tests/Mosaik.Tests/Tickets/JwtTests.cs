@@ -42,6 +42,15 @@ public sealed class JwtTests
     }
 
     [Fact]
+    public void A_direct_call_does_not_accept_a_copied_token()
+    {
+        var copied = new JwtIssuer(Key) { Subject = "shop", TimeProvider = Clock() }.Issue(EntryOf("owner").Id);
+        var validator = new JwtValidator(Key) { Subject = "shop", TimeProvider = Clock() };
+        Assert.Contains("NodeClaim", Assert.Throws<MosaikConfigurationException>(() => validator.TryValidate(copied.Data.Span, Node, out _)).Message, StringComparison.Ordinal);
+        Assert.True((validator with { AllowSharedTokens = true }).TryValidate(copied.Data.Span, Node, out _));
+    }
+
+    [Fact]
     public void Tokens_of_the_vectors_are_issued_and_accepted()
     {
         var (tokens, subject) = (Vectors.GetProperty("jwtTokens"), new string('2', 64));
@@ -54,7 +63,7 @@ public sealed class JwtTests
         };
         Assert.Equal(tokens[0].Text("token"), issuer.IssueToken(Node.Id));
         Assert.Equal(tokens[0].Text("ticketId"), issuer.Issue(Node.Id).Id.ToString());
-        var validator = new JwtValidator(Key, JwtKey.EcdsaPublic(Pair.PublicBytes.Span)) { Subject = subject, TimeProvider = Clock() };
+        var validator = new JwtValidator(Key, JwtKey.EcdsaPublic(Pair.PublicBytes.Span)) { Subject = subject, AllowSharedTokens = true, TimeProvider = Clock() };
         foreach (var token in tokens.EnumerateArray())
         {
             Assert.True(validator.TryValidate(Jwt.TicketOf(token.Text("token") + "\n").Data.Span, Node, out var end));
