@@ -64,8 +64,8 @@ public sealed class QuicEndpoint : IAsyncDisposable
         if (alpn.Count == 0)
             throw new ArgumentException("At least one protocol must be offered.", nameof(alpn));
         QuicOptions.ValidateAlpn(alpn, nameof(alpn));
-        // Copy the arguments, because the caller may modify them later.
-        return _driver.ConnectAsync(remote, peerKey.ToArray(), ServerNames.FromPublicKey(peerKey.Span), [.. alpn], cancellationToken);
+        // Copy the arguments, because the caller may modify them later. No server name is sent, because anyone on the path could read it.
+        return _driver.ConnectAsync(remote, peerKey.ToArray(), serverName: null, [.. alpn], cancellationToken);
     }
 
     /// <summary>

@@ -34,7 +34,7 @@ internal sealed class PeerOptions
                 --mtu SIZE[:BYTES:THEN]  --max-datagram SIZE  --verbose
         server: --mode echo|sink|source:N|hold|datagram  --push echo:N|uni:N  --once
         client: --mode echo:N|multi:S:N|sink:N|source[:N]|uni:N|reset:N:CODE|stop:N:CODE|ping|wait|datagram:COUNT:N
-                --rebind  --move ADDR  --quic-version V  --sni is accepted and ignored: the name follows from the key
+                --rebind  --move ADDR  --quic-version V  --sni is accepted and ignored: no server name is sent
         through a relay, with the transport of a node and an address of one's own (--listen) in both roles:
                 --relay URL  and on a client --mode paths:CHANGES, which ends after so many changes between relayed and direct
 

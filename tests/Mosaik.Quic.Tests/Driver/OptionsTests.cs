@@ -94,14 +94,4 @@ public sealed class OptionsTests
             Assert.True(RandomSource.Cryptographic.NextBelow(bound) < bound);
         Assert.InRange(RandomSource.Cryptographic.NextDouble(), 0, 0.9999999999999999);
     }
-
-    [Theory]
-    [InlineData(
-        "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29",
-        "7dl2ff6emqi2qol3l382krodedij45bn3nh479hqo14a32qpr8kg.iroh.invalid")]
-    [InlineData(
-        "197f6b23e16c8532c6abc838facd5ea789be0c76b2920334039bfa8b3d368d61",
-        "35vmm8v1di2j5hlbp0sfljauku4rs33mma906d03jft8mf9mhlgg.iroh.invalid")]
-    public void Server_names_are_derived_from_keys(string key, string name) =>
-        Assert.Equal(name, Mosaik.Quic.Driver.ServerNames.FromPublicKey(Convert.FromHexString(key)));
 }
