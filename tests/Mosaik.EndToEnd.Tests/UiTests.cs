@@ -11,7 +11,7 @@ public sealed class UiTests
     private const string Markup = "<b>not bold</b>";
 
     [Fact]
-    public async Task The_page_and_its_state_are_served_to_this_machine_only()
+    public async Task The_page_and_its_state_are_served_only_at_the_printed_url()
     {
         await using var first = ToolProcess.Mosaik("bootstrap", "--network", "e2e-ui-http", "--listen", "127.0.0.1:0");
         await using var ui = ToolProcess.Mosaik(
@@ -43,6 +43,14 @@ public sealed class UiTests
         using var foreign = new HttpRequestMessage(HttpMethod.Get, url + "state.json") { Headers = { Host = "example.org" } };
         using var refused = await client.SendAsync(foreign, TestContext.Current.CancellationToken);
         Assert.Equal(HttpStatusCode.MisdirectedRequest, refused.StatusCode);
+
+        // Another user of the machine can find the port, but not the token.
+        foreach (var path in new[] { "/", "/state.json", "/events", $"/{new string('0', 32)}/state.json", new Uri(url).AbsolutePath[..^2] })
+        {
+            using var guessed = await client.GetAsync(new Uri(new Uri(url), path), HttpCompletionOption.ResponseHeadersRead, limit.Token);
+            Assert.Equal(HttpStatusCode.Forbidden, guessed.StatusCode);
+        }
+
         using var unknown = await client.GetAsync(url + "secrets", TestContext.Current.CancellationToken);
         Assert.Equal(HttpStatusCode.NotFound, unknown.StatusCode);
 

@@ -111,8 +111,9 @@ def crashing_release(team):
 def cli(team):
     """The dashboard answers on the pod's loopback address, where port-forward connects. The separate pod reads the database and the backup."""
     pod = team.pod(0)
-    dashboard = subprocess.Popen(pod.sandbox(["mosaik", "ui", "--port", "8081"]), stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    require(until(lambda: "shop-2" in pod.exec(["curl", "-s", "http://localhost:8081/state.json"])[1]), "the dashboard does not show the replicas")
+    dashboard = subprocess.Popen(pod.sandbox(["mosaik", "ui", "--port", "8081"]), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+    url = dashboard.stdout.readline().strip()
+    require(until(lambda: "shop-2" in pod.exec(["curl", "-s", url + "state.json"])[1]), "the dashboard does not show the replicas")
     os.kill(kube.find_child(dashboard.pid), 9)
     team.run("kubectl create job shop-cli --from=cronjob/shop-cli")
     team.run(f"kubectl wait job/shop-cli --for=jsonpath={{.status.ready}}=1 --timeout {HANG_SECONDS}s")

@@ -12,7 +12,7 @@ internal static class UiCommand
     public static Command Create()
     {
         Port.HelpName = "PORT";
-        var command = new Command("ui", "Serves a web dashboard for a network on localhost.")
+        var command = new Command("ui", "Serves a web dashboard for a network on localhost, at a secret URL that it prints.")
         {
             NodeOptions.Network, Port,
         };
