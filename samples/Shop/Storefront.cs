@@ -47,7 +47,7 @@ internal static class Storefront
             node.Local.Name,
             Environment.ProcessId,
             Online = db.When.Online().IsMet,
-            WaitingFor = db.Stock.MissingVoters,
+            WaitingFor = app.Environment.IsDevelopment() ? db.Stock.MissingVoters : null, // it can contain the addresses of peers
             HasDashboard = app.Environment.IsDevelopment(),
         });
 

@@ -39,8 +39,8 @@ public static class MosaikApplicationBuilderExtensions
     /// respectively.
     /// </summary>
     /// <remarks>
-    /// A replica that is waiting for a leader responds with 503 and the reason. Unlike <c>MapHealthChecks</c>, this
-    /// method does not log that as an error, because it happens briefly during every start.
+    /// A replica that is waiting for a leader responds with 503. The reason can contain the addresses of peers, so it is only
+    /// logged (event 7110). Unlike with <c>MapHealthChecks</c>, it is not an error, because it occurs briefly during every start.
     /// </remarks>
     /// <param name="endpoints">The application.</param>
     /// <param name="live">
@@ -61,8 +61,9 @@ public static class MosaikApplicationBuilderExtensions
         probeGroup.MapHealthChecks(live, new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") });
 
         // MapHealthChecks runs only the application's checks. ReadinessProbe wraps it and first runs Mosaik's checks, without error logs.
+        var loggers = endpoints.ServiceProvider.GetRequiredService<ILoggerFactory>();
         probeGroup.MapHealthChecks(ready, new HealthCheckOptions { Predicate = ReadinessProbe.IsApplicationCheck })
-            .Finally(static endpoint => endpoint.RequestDelegate = new ReadinessProbe(endpoint.RequestDelegate!).InvokeAsync); // MapHealthChecks sets the delegate
+            .Finally(endpoint => endpoint.RequestDelegate = new ReadinessProbe(endpoint.RequestDelegate!, loggers).InvokeAsync); // MapHealthChecks sets the delegate
         return probeGroup;
     }
 }

@@ -60,13 +60,15 @@ public sealed class WebTests : IDisposable
     }
 
     [Fact]
-    public async Task A_replica_that_waits_for_a_leader_says_why_and_logs_no_error()
+    public async Task A_replica_that_waits_for_a_leader_tells_only_its_log_why_and_logs_no_error()
     {
         await using var app = await StartAsync(safety: "Majority:2");
         using var ready = await app.GetTestClient().GetAsync("/ready");
 
         Assert.Equal(HttpStatusCode.ServiceUnavailable, ready.StatusCode);
-        Assert.StartsWith("Unhealthy: The group \"counter\" has no leader", await ready.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        Assert.Equal("Unhealthy: the replica's log has the reason (event 7110).", await ready.Content.ReadAsStringAsync());
+        Assert.Contains(_lines, static line => line.StartsWith("This replica is not ready: The group \"counter\" has no leader", StringComparison.Ordinal));
+        Assert.DoesNotContain(_lines.Warnings, static line => line.StartsWith("This replica is not ready", StringComparison.Ordinal));
         Assert.Equal("Healthy", await app.GetTestClient().GetStringAsync("/live"));
         Assert.DoesNotContain(_lines.Warnings, static line => line.Contains("Health check", StringComparison.Ordinal));
     }

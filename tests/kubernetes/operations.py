@@ -194,12 +194,19 @@ def restore_by_install(team):
     require(expected in read_stored_ids(team), "the cluster id has changed")
 
 
+def read_unready_reason(pod):
+    """A probe that fails makes the pod log the reason."""
+    if request(pod.address, "/ready")[0] != 503:
+        return ""
+    return (re.findall("This replica is not ready: (.*)", pod.log.read_text()) or [""])[-1]
+
+
 def restore_by_upgrade(team):
     """The volumes are lost, and the record remains. The pods ask for RestoreFrom, which a rolling update gives to only one pod at first."""
     uninstall(team)
     team.run("kubectl delete pvc --all")
     team.deploy("")
-    require(until(lambda: ["RestoreFrom" in request(pod.address, "/ready")[1] for pod in team.pods()] == [True] * 3), "the pods do not ask for RestoreFrom")
+    require(until(lambda: ["RestoreFrom" in read_unready_reason(pod) for pod in team.pods()] == [True] * 3), "the pods do not ask for RestoreFrom")
     team.deploy(restoreFrom=team.values["backup"])
     team.settle()
 
@@ -224,7 +231,7 @@ def lost_volumes(team):
     team.run("kubectl delete pvc --all")
     team.deploy("", backup="", restoreFrom="")
     def refuse():
-        return ["remove the ConfigMap shop-cluster-id" in request(pod.address, "/ready")[1] for pod in team.pods()] == [True] * 3
+        return ["remove the ConfigMap shop-cluster-id" in read_unready_reason(pod) for pod in team.pods()] == [True] * 3
     require(until(refuse), "the pods do not name the record")
     require(request(team.pod(0).address, "/stock/apple?count=1", "PUT")[0] == 503 and refuse(), "the pods have started empty")
     require(request(team.pod(0).address, "/live")[0] == 200, "a waiting pod is not live")

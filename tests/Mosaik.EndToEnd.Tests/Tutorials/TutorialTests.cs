@@ -117,7 +117,11 @@ public sealed class TutorialTests
         {
             await using var service = new Terminal(ServiceCommands[4]);
             var url = (await service.ExpectAsync(new("Now listening on: (?<url>.+)", RegexOptions.None, BusyMachine.Timeout))).Groups["url"].Value;
-            await BusyMachine.UntilAsync(async () => (await SendAsync(HttpMethod.Get, $"{url}/ready")).Text.Contains(readiness, StringComparison.Ordinal), readiness);
+
+            // The probe makes an unready service log its reason.
+            var logged = readiness == "Healthy" ? null : service.ExpectAsync(new($"This replica is not ready: .*{readiness}", RegexOptions.None, BusyMachine.Timeout));
+            await BusyMachine.UntilAsync(async () => (await SendAsync(HttpMethod.Get, $"{url}/ready")).Text == readiness || logged is { IsCompleted: true }, readiness);
+            await (logged ?? Task.CompletedTask);
             await use(url);
             await service.InterruptAsync();
         }
