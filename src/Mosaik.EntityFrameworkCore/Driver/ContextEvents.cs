@@ -31,7 +31,8 @@ internal sealed class ContextEvents : ISaveChangesInterceptor, IResettableServic
 
     public void Dispose()
     {
-        Released?.Invoke();
+        var released = Released;
         Written = Released = null;
+        released?.Invoke(); // throws if the context loses jobs
     }
 }

@@ -1,6 +1,7 @@
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.ChangeTracking;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Mosaik.Jobs.Driver;
@@ -32,16 +33,25 @@ internal sealed class ContextOutbox
         Jobs = new(db, _internals, logger);
         TemporaryKeys = new(db, _internals);
 
+        var transactions = db.GetService<IDbContextTransactionManager>();
+        db.SavingChanges += OnSaveRequested;
+
         // Unlike an interceptor, these events report concurrency conflicts, and run after all of the application's interceptors.
         db.SaveChangesFailed += OnSaveFailed;
         db.SavedChanges += OnSaved;
         _events?.Written += OnWritten;
         _events?.Released += () =>
         {
+            db.SavingChanges -= OnSaveRequested;
             db.SaveChangesFailed -= OnSaveFailed;
             db.SavedChanges -= OnSaved;
             onReleased();
-            Jobs.OnReleased();
+            if (!Jobs.OnReleased())
+                return;
+            transactions.ResetState(); // closes the connection, because the exception ends the disposal of the context's services
+            throw new InvalidOperationException(
+                $"{db.GetType().Name} was disposed with outbox jobs that were enqueued after its last save, so those jobs will not run. Make the changes "
+                + "and enqueue their jobs in TransactAsync, or call SaveChanges after Enqueue. To discard jobs on purpose, call ChangeTracker.Clear().");
         };
     }
 
@@ -132,6 +142,8 @@ internal sealed class ContextOutbox
     }
 
     private static List<EntityEntry> GetEntries(List<JobAttempt> attempts) => [.. attempts.SelectMany(static attempt => attempt.Jobs).Select(static job => job.Entry)];
+
+    private void OnSaveRequested(object? sender, SavingChangesEventArgs save) => Jobs.OnSaveRequested();
 
     private void OnSaveFailed(object? sender, SaveChangesFailedEventArgs failure) => Jobs.OnSaveFailed();
 

@@ -54,6 +54,9 @@ internal sealed class JobAttempt
     /// <summary>Whether a transaction had no unsaved changes at the first job. The jobs then describe what the transaction has already written.</summary>
     public bool IsStandalone { get; init; }
 
+    /// <summary>Whether the jobs followed no unsaved change outside a transaction, and no save has started since. Their changes are already committed.</summary>
+    public bool FollowsCommit { get; set; }
+
     /// <summary>Whether the rows are in the transaction. They stay tracked after <c>SaveChanges(acceptAllChangesOnSuccess: false)</c>.</summary>
     public bool IsWritten { get; set; }
 

@@ -51,6 +51,7 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
                 TransactionJobCounts = _state.JobCounts,
                 EndsWithTransaction = !hasChanges,
                 IsStandalone = transaction is not null && (!hasChanges || _state.UnacceptedChanges.IsSupersetOf(internals.Changes)),
+                FollowsCommit = transaction is null && !internals.IsWriting && !HasUnsavedChanges(),
             });
         }
 
@@ -67,6 +68,9 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
         if (_isRetrying) // an interceptor enqueues after this save was checked
             OnSaving();
     }
+
+    /// <summary>Records that the application has called <c>SaveChanges</c>. If an interceptor refuses that call, the caller receives the error.</summary>
+    public void OnSaveRequested() => _attempts.ForEach(static attempt => attempt.FollowsCommit = false);
 
     /// <summary>Removes the left-over jobs that must not be saved.</summary>
     public void OnSaving()
@@ -177,13 +181,16 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
         Detach(attempts.SelectMany(static attempt => attempt.Jobs));
     }
 
-    // The application knows that the jobs of a failed save or of a rollback to a savepoint were not saved.
-    public void OnReleased()
+    /// <summary>Returns whether the context loses jobs although it has no unsaved changes, so that those jobs may describe committed changes.</summary>
+    /// <remarks>The application knows that the jobs of a failed save or of a rollback to a savepoint were not saved.</remarks>
+    public bool OnReleased()
     {
         RemoveUntrackedJobs();
         _isReleased = true;
         if (_attempts.Where(static attempt => !attempt.IsWritten && !attempt.IsLeftOver).Sum(static attempt => attempt.Jobs.Count) is > 0 and var count)
             OutboxLog.UnsavedJobsDiscarded(logger, db.GetType().Name, count);
+        return _attempts.Exists(static attempt => attempt.FollowsCommit && !attempt.IsWritten && !attempt.IsLeftOver)
+            && _state.UnacceptedChanges.IsSupersetOf(internals.Changes);
     }
 
     private static void Detach(IEnumerable<TrackedJob> jobs)

@@ -212,6 +212,7 @@ public sealed class OutboxTransactionTests
         Assert.All(mistakes, mistake => Assert.Equal(expected, Record.Exception(mistake)?.Message.Split(',')[0]));
         await db.SaveChangesAsync();
         Assert.All(mistakes, static corrected => Assert.Null(Record.Exception(corrected)));
+        await db.SaveChangesAsync();
     }
 
     [Fact]
@@ -226,12 +227,52 @@ public sealed class OutboxTransactionTests
 
     [Theory, Slow]
     [InlineData(false), InlineData(true)]
-    public async Task A_context_that_is_disposed_with_unsaved_jobs_warns(bool isPooled)
+    public async Task A_context_that_is_disposed_with_a_job_after_its_last_save_throws(bool isPooled)
     {
         await using var shop = await OutboxShop.StartAsync(isPooled: isPooled);
-        using (var scope = shop.CreateScope())
-            scope.ServiceProvider.GetRequiredService<StoreContext>().Enqueue(shop.Mails, "forgotten");
-        Assert.Single(shop.Log.Warnings, static line => line.Contains("StoreContext was disposed with 1 unsaved jobs", StringComparison.Ordinal));
+        using var scope = shop.CreateScope();
+        var db = scope.ServiceProvider.GetRequiredService<StoreContext>();
+        var connection = db.Database.GetDbConnection();
+        await db.Database.OpenConnectionAsync();
+        db.Add(new Purchase());
+        await db.SaveChangesAsync();
+        db.Enqueue(shop.Mails, "forgotten");
+
+        await AssertRefusedAsync(() => ((IAsyncDisposable)scope).DisposeAsync().AsTask(), "call SaveChanges after Enqueue");
+
+        Assert.Equal(System.Data.ConnectionState.Closed, connection.State);
+        Assert.Empty(await shop.DrainAsync());
+    }
+
+    [Theory, Slow]
+    [InlineData(false), InlineData(true)]
+    public async Task A_context_that_loses_jobs_together_with_their_changes_hides_no_exception(bool isPooled)
+    {
+        await using var shop = await OutboxShop.StartAsync(isPooled: isPooled);
+        var seed = shop.Open();
+        seed.Add(new Purchase { Id = 1 });
+        await seed.SaveChangesAsync();
+        Action<StoreContext>[] abandonedRequests =
+        [
+            db => db.Enqueue(shop.Mails, db.Purchases.Single().Status = "paid"),
+            db =>
+            {
+                db.Enqueue(shop.Mails, "new");
+                db.Add(new Purchase { Id = 2 });
+            },
+            db =>
+            {
+                db.Database.BeginTransaction();
+                db.Enqueue(shop.Mails, "rolled back");
+            },
+        ];
+        foreach (var request in abandonedRequests)
+        {
+            using var scope = shop.CreateScope();
+            request(scope.ServiceProvider.GetRequiredService<StoreContext>());
+        }
+
+        Assert.Equal(3, shop.Log.Warnings.Count(static line => line.Contains("StoreContext was disposed with 1 unsaved jobs", StringComparison.Ordinal)));
         Assert.Empty(await shop.DrainAsync());
     }
 

@@ -216,6 +216,7 @@ public sealed class SqlOutboxTests : IDisposable
         db.Enqueue(_mails, 1);
         db.Database.SetConnectionString($"Data Source={GetPath("tenant")}");
         Assert.Contains("another database", Assert.Throws<InvalidOperationException>(() => db.Enqueue(_mails, 1)).Message, StringComparison.Ordinal);
+        db.ChangeTracker.Clear();
     });
 
     [Fact]
