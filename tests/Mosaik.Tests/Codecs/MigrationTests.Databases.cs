@@ -91,6 +91,16 @@ public sealed partial class MigrationTests
     });
 
     [Fact]
+    public void A_source_table_with_a_wrong_name_and_a_wrong_key_type_is_refused() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(1);
+        await OpenAccounts(hosts[0], "old", Alone).SetAsync(1, new("a"));
+        await RestartAsync(hosts);
+        var mistyped = TableMigration.FromDatabase<long, Account, KeyValuePair<int, Account>>("main", "olf", static _ => []);
+        await RefusedAsync(hosts[0], OpenAccounts(hosts[0], "new", Alone, mistyped), "the database has the table 'old'");
+    });
+
+    [Fact]
     public void A_table_that_has_left_the_schema_does_not_start_empty_beside_its_database() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(1);

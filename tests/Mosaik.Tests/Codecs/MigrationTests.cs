@@ -343,6 +343,18 @@ public sealed partial class MigrationTests : IDisposable
         await HasAsync(await DeployAsync(hosts, mistyped with { AllowEmptyStart = true }), 0);
     });
 
+    [Fact]
+    public void A_source_with_a_wrong_name_and_wrong_types_is_refused_until_it_is_corrected() => _stored.Run(async () =>
+    {
+        var (hosts, _) = await FirstReleaseAsync();
+        var mistyped = Quorum with { Migration = CollectionMigration.FromMap<string, long, string>("odl", static n => $"{n}", static _ => Quorum) };
+
+        var maps = await DeployAsync(hosts, mistyped);
+
+        await RefusedAsync(hosts[0], maps[0], "the data directory has old");
+        await HasAsync(await DeployAsync(hosts, Declared), 10);
+    });
+
     [Theory, Slow, InlineData(false, false), InlineData(false, true), InlineData(true, true), InlineData(true, false, true), InlineData(false, true, true)]
     public void A_restored_target_opens_without_its_record(bool restoresSource, bool requiresSource, bool isEmptied = false) => _stored.Run(async () =>
     {

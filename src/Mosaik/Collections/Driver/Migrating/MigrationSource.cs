@@ -5,6 +5,7 @@ using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Quotas.Driver;
 using Mosaik.Storage.Driver;
+using Mosaik.Storage.Protocol;
 
 namespace Mosaik.Collections.Driver.Migrating;
 
@@ -74,9 +75,10 @@ internal class MigrationSource(CollectionReader source, GroupsContext context)
         : await Instance.Group.RequestSealAsync().ConfigureAwait(false);
 
     /// <summary>
-    /// Detects a misspelled source name, which would bootstrap a new, empty source. If the source was never written, looks for a collection of
-    /// the same kind and types that this node has not opened. That is probably the intended source. Returns a description of that collection,
-    /// or null if there is none, as in a new installation.
+    /// Detects a misspelled source name, which would bootstrap a new, empty source. If the source was never written, looks for a collection that
+    /// this node has not opened, and that may be the intended source. The declared types or format may be wrong too, so any written collection
+    /// in the data directory counts. A peer may belong to another service, so its collection counts only with the source's kind and types.
+    /// Returns a description of that collection, or null if there is none, as in a new installation.
     /// </summary>
     public virtual async ValueTask<string?> FindIntendedSourceAsync()
     {
@@ -89,7 +91,7 @@ internal class MigrationSource(CollectionReader source, GroupsContext context)
             await data.Workers.RunAsync(() =>
             {
                 _similarStoredGroups = [];
-                foreach (var (id, file) in data.GroupFiles.Find(file => GroupDefinition.RemoveCollectionId(file.Label) == description))
+                foreach (var (id, file) in data.GroupFiles.Find(MayBeSource).OrderByDescending(group => HasSameTypes(group.File)))
                     _similarStoredGroups.Add((id, file.Name));
             }).ConfigureAwait(false);
         }
@@ -98,8 +100,14 @@ internal class MigrationSource(CollectionReader source, GroupsContext context)
             .Select(static group => $"the data directory has {group.Name ?? $"{group.Id:S}"}");
         var onPeers = openGroups.PeerDefinitionCache.FindByDescription(description)
             .Where(group => group.HasFlags(GroupStateFlags.Bootstrapped) && openGroups.Find(group.Id) is null)
-            .Select(static group => $"{group.Peer:N} has a collection");
+            .Select(static group => $"{group.Peer:N} has a collection with the same types");
         return onDisk.Concat(onPeers).FirstOrDefault();
+
+        bool HasSameTypes(GroupFile file) => GroupDefinition.RemoveCollectionId(file.Label) == description;
+
+        // Only the label of a collection, a table or a database contains an id.
+        bool MayBeSource(GroupFile file) =>
+            HasSameTypes(file) || (GroupDefinition.RemoveCollectionId(file.Label) != file.Label && file.History is not { AwaitsFirstWrite: true });
     }
 
     protected virtual void OnRequiresSealChanged(bool isRequired) => Instance.Group.AdjustSealHolderCount(isRequired ? 1 : -1);

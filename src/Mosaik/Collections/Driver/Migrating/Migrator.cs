@@ -248,7 +248,7 @@ internal sealed class Migrator : IAsyncDisposable
             await _copier.RecreateLostRecordAsync(handles.Source, handles.Progress, _stopSource.Token).ConfigureAwait(false);
     }
 
-    /// <summary>Blocks calls and returns true if the source was never written, but an unopened collection with the same types exists.</summary>
+    /// <summary>Blocks calls and returns true if the source was never written, but an unopened collection may be the intended source.</summary>
     private async Task<bool> BlockIfSourceMisspelledAsync()
     {
         // Quota.IsLoading means that the target is still loading its state, so it may only appear to be empty.
@@ -266,8 +266,8 @@ internal sealed class Migrator : IAsyncDisposable
         }
 
         FailMigration(
-            $"its source {SourceId:N} was never written, but {similarCollection} with the same types; correct the name or the secret of the source, or set "
-            + "AllowEmptyStart on the new collection");
+            $"its source {SourceId:N} was never written, but {similarCollection}, which this node has not opened; correct the name, the types, the "
+            + "format or the secret of the source, or set AllowEmptyStart on the new collection");
         return true;
     }
 

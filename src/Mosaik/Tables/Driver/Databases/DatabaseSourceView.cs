@@ -66,7 +66,7 @@ internal sealed class DatabaseSourceView(DatabaseTableView table, PeerMarks mark
             var (state, declaredIds) = (State, Schemas.DeclaredIds);
             if (state.Catalog.Tables.IsEmpty && !Schemas.Tables.Any())
                 return base.FindIntendedSourceAsync(); // the name of the database may be misspelled
-            var similar = state.Catalog.Tables.FirstOrDefault(other => other.Access == TableAccess.Open && other.KeyType == table.Declaration.KeyType
+            var similar = state.Catalog.Tables.FirstOrDefault(other => other.Access == TableAccess.Open
                 && !declaredIds.Contains(other.Id) && state.FindTable(other.Id)?.Items.Count > 0);
             return new(Entry is null && similar is not null ? $"the database has the table '{similar.Name}'" : null);
         }
