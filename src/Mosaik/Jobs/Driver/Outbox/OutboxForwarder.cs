@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using Microsoft.Extensions.Logging;
 using Mosaik.Diagnostics;
+using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Primitives;
@@ -85,15 +86,22 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     private async Task DrainAsync(string address, string? lastFailure, CancellationToken stopToken)
     {
         string? failure;
+        JobDriver? queue = null;
         try
         {
             var queues = services.GetInstances<QueueInstance>().ConvertAll(static openQueue => openQueue.Driver);
-            if (queues.Find(openQueue => store.IsAddressedTo(address, openQueue)) is not { } queue)
+            queue = queues.Find(openQueue => store.IsAddressedTo(address, openQueue));
+            if (queue is null)
                 failure = store.ExplainUnknownAddress(address, queues);
             else if (await _outboxes.GetLane(store, address, _context).DrainAsync(queue, lastFailure is not null, stopToken).ConfigureAwait(false))
                 failure = null;
             else
                 failure = "The queue is full, or a consumer group that subscribes to the oldest job has reached its quota.";
+        }
+        catch (Exception error) when (error is GroupTerminatedException || queue is { IsClosing: true })
+        {
+            // A stop is no fault, because the next forwarder completes the batch exactly once. A group that has failed reports that itself.
+            failure = "The outbox or the queue has been closed on this node.";
         }
         catch (Exception error)
         {
