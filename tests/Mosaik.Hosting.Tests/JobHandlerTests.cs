@@ -94,7 +94,13 @@ public sealed class JobHandlerTests
         });
 
         await queue.EnqueueAsync(new Mail(), new() { Id = "mail" });
-        await queue.EnqueueAsync(new Scan());
+
+        // A process with 0.3 sends a job without a subscriber in a command of level 2.
+        number = queue.Driver.Read(static replica => replica.Sessions.CreateCommandNumber(7, 2));
+        await queue.Driver.Group.ExecuteAsync(new JobCommand(number, heartbeat, new AdmissionSettings(1 << 20, 0, []), [], [new(JobBody.Encode([]), 0, null)], [], [])
+        {
+            Extension = new(JobOrigin.Publisher, [new(JobConflict.Ignore, "scan")], [], Subscriptions: null),
+        });
 
         Assert.Equal(JobState.Waiting, (await queue.GetStatusAsync("mail"))?.State);
         Assert.Equal(["mail", "old"], queue.Driver.Read(static replica => replica.FindGroup("audit")?.Policy.Subscription.Types ?? []).Order(StringComparer.Ordinal));

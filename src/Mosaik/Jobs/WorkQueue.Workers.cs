@@ -49,12 +49,14 @@ public sealed partial class WorkQueue<T>
                 return new(route.Policy, token => route.RunAsync(job, token));
 
             // There is no handler. If any release of the application has subscribed to this payload type, fail the job so that it is not
-            // lost. Otherwise skip the job: the consumer group received it before the group subscribed to specific types.
+            // lost. Otherwise the consumer group received the job before it subscribed to specific types, and skips it if another group runs it.
             var type = JobTypeNames<T>.GetName(job.Value?.GetType() ?? typeof(T));
             var wasEverSubscribed = Driver.Read(replica => replica.FindGroup(options.ConsumerGroup)?.Policy.IsOrWasSubscribedTo(type));
             if (wasEverSubscribed is true or null) // null: the consumer group is unknown
                 throw new InvalidOperationException(
                     $"The consumer group \"{options.ConsumerGroup}\" has no handler for the type {type} in this release. Add it with AddHandler.");
+            if (!Driver.Read(replica => replica.HasSubscriber(type)))
+                return new(options, _ => job.FailAsync($"No consumer group subscribes to the type {type}. Add a handler, and requeue the job.").AsTask());
             if (skippedTypes.TryAdd(type, true))
                 JobsLog.TypeSkipped(Driver.Logger, Name, options.ConsumerGroup, type);
             return new(options, static _ => Task.CompletedTask);

@@ -92,9 +92,16 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         try
         {
             var job = PrepareJob(value, AddAmbientHeaders(options), span ?? Activity.Current);
+            var handlerJobs = JobExecution.Current.Value?.OnEnqueuing(_instance?.Driver);
+            var key = handlerJobs is null ? default : EnqueuedJobs.CreateKey((object?)_client ?? Instance, job);
+            if (handlerJobs?.TrySkip(key) == true)
+                return true;
             var reply = OpenClient?.EnqueueAsync(job, cancellationToken)
                 ?? DriverOrThrow.AdmitAndEnqueueAsync(new NewJob(job.Body, job.DelayMs, ScheduleOccurrence: null), job.Details, cancellationToken);
-            return await reply.ConfigureAwait(false) == JobReply.Accepted;
+            if (await reply.ConfigureAwait(false) != JobReply.Accepted)
+                return false;
+            handlerJobs?.Add(key);
+            return true;
         }
         catch (Exception error)
         {

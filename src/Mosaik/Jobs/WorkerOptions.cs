@@ -8,6 +8,9 @@ public sealed record WorkerOptions
 {
     internal const string DefaultGroup = "default";
 
+    /// <summary>The consumer group in which a queue keeps the jobs to which no other group subscribes.</summary>
+    internal const string UnsubscribedGroup = "mosaik.unsubscribed";
+
     /// <summary>
     /// The consumer group of the worker. Each group receives every job, and the workers within a group compete for the jobs. The default is
     /// <c>default</c>.
@@ -15,8 +18,8 @@ public sealed record WorkerOptions
     public string ConsumerGroup { get; init; } = DefaultGroup;
 
     /// <summary>
-    /// Whether different applications intentionally compete in the group <c>default</c>. If false (the default), the status is degraded
-    /// while .NET hosts with different application names have a worker in that group, because each application then misses jobs.
+    /// Whether different applications intentionally compete in the group <c>default</c>. If false (the default), a .NET host takes no jobs
+    /// and is not ready if a host with another application name has a worker in that group, because each application would miss jobs.
     /// </summary>
     public bool IsSharedByApplications { get; init; }
 
@@ -79,6 +82,7 @@ public sealed record WorkerOptions
     {
         OptionCheck.RequireNotNull(ConsumerGroup);
         OptionCheck.RequireValidName(ConsumerGroup, nameof(ConsumerGroup));
+        OptionCheck.Require(ConsumerGroup != UnsubscribedGroup, nameof(ConsumerGroup), $"must not be the reserved name {UnsubscribedGroup}");
         OptionCheck.RequireNoNulls(Types);
         OptionCheck.Require(
             Types.Count <= JobLimits.MaxJobTypes && Types.All(static type => JobText.IsValid(type, JobLimits.MaxTextLength)),

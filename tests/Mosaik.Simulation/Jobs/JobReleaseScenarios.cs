@@ -12,7 +12,7 @@ namespace Mosaik.Simulation.Jobs;
 /// <summary>The world <c>jobs/releases</c>: a release adds a job type with its handler, and enqueues that type before its workers start.</summary>
 internal static class JobReleaseScenarios
 {
-    private const string NeverDropped = "a release's own jobs are never dropped", Group = "billing";
+    private const string NeverDropped = "a release's own jobs are never dropped", KeptForSubscriber = "a job without a subscriber is kept", Group = "billing";
 
     private static readonly string[] OldTypes = ["mail"], NewTypes = ["mail", "invoice"];
 
@@ -83,16 +83,16 @@ internal static class JobReleaseScenarios
         await world.PassAsync(11 * 60);
         await service.RequireVisibleAsync();
 
-        // The old release has now ended the new subscription, and reports a job that arrives too late.
-        world.Require(!ReportsDrop(), "a dropped job is reported", "the finding is false");
-        await service.QueueOf(instance).EnqueueAsync(new Invoice(-1));
-        world.Require(ReportsDrop(), "a dropped job is reported", "the status is not degraded");
+        // The old release has now ended the new subscription, so a later job waits for the next deployment.
+        service.RequireRollbackLevel();
+        await service.EnqueueAsync(instance, static number => new Invoice(number), usesOutbox: world.Random.OneIn(2));
+        await world.PassAsync(5);
+        world.Require(ReportsKeptJob(), KeptForSubscriber, "the status is not degraded");
         await service.DeployAsync(NewTypes);
-        await service.ExpectAllJobsAsync();
-        await world.PassAsync(10 * 60);
-        world.Require(!ReportsDrop(), "a dropped job is reported", "the status stays degraded");
+        await service.ExpectAllJobsAsync(usesLevelFour: true);
+        world.Require(!ReportsKeptJob(), KeptForSubscriber, "the status stays degraded");
 
-        bool ReportsDrop() => instance.Findings.Any(static finding => finding is { Code: "jobs-dropped", Level: FindingLevel.Degraded });
+        bool ReportsKeptJob() => instance.Findings.Any(static finding => finding is { Code: "jobs-unsubscribed", Level: FindingLevel.Degraded });
     }
 
     [JsonDerivedType(typeof(Mail), "mail"), JsonDerivedType(typeof(Invoice), "invoice")]
@@ -185,8 +185,16 @@ internal static class JobReleaseScenarios
             }
         }
 
-        public Task ExpectAllJobsAsync() =>
-            world.UntilAsync(() => _handled.IsSupersetOf(_acknowledged), 120, NeverDropped, "all acknowledged jobs have run", TimeSpan.FromMilliseconds(100));
+        public async Task ExpectAllJobsAsync(bool usesLevelFour = false)
+        {
+            await world.UntilAsync(() => _handled.IsSupersetOf(_acknowledged), 120, NeverDropped, "all acknowledged jobs have run", TimeSpan.FromMilliseconds(100));
+            if (!usesLevelFour)
+                RequireRollbackLevel();
+        }
+
+        /// <summary>A release must subscribe to its own jobs in time. Otherwise only a level that 0.3 lacks would save them.</summary>
+        public void RequireRollbackLevel() =>
+            world.Require(!instances.Any(instance => QueueOf(instance).Driver.KeepsUnsubscribedJobs), NeverDropped, "a job had no subscriber");
 
         private static WorkerOptions CreateOptions(string[] types) => new() { ConsumerGroup = Group, Types = types };
 

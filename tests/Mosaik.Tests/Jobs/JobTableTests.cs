@@ -65,6 +65,23 @@ public sealed class JobTableTests
     }
 
     [Fact]
+    public void The_stored_format_of_level_4_is_unchanged()
+    {
+        JobDetails[] details = [new(JobConflict.Ignore, "other"), new(JobConflict.Ignore, "order"), new(JobConflict.Ignore, "third"), new(JobConflict.Ignore, "other")];
+        var command = First with { AdmissionSettings = new(1 << 20, 0, []), Extension = new(default, details, [], [new("a", ["order"], 0, 0)]) { KeepsUnsubscribedJobs = true } };
+        var table = new QueueReplicaCore();
+        Assert.True(JobCommandCodec.Instance.TryDecode(Encode(command), out var decoded));
+        table.Apply(decoded, Time);
+        var stored = File.ReadAllLines(Repository.PathOf("tests", "vectors", "work-queue-4.txt"));
+        var loaded = new QueueReplicaCore().Load(new(stored[1..].Select(static line => (ReadOnlyMemory<byte>)Convert.FromHexString(line))));
+
+        Assert.Equal(stored, Hex(table).Prepend(Hex(command)));
+        Assert.Equal((4, table.Bytes), (JobCommandCodec.GetFeatureLevel(Convert.FromHexString(stored[0])), loaded.Bytes));
+        loaded.Apply(command with { Number = new(7, 2, 1), Jobs = [], Extension = new(default, [], [], [new("a", ["order", "other"], 0, 0)]) }, Time);
+        Assert.True(JobReports.GetStatistics(loaded, Time) is [{ Name: "a", Running: 2, Delayed: 1 }, { Name: "mosaik.unsubscribed", Delayed: 1 }]);
+    }
+
+    [Fact]
     public void Each_level_is_recognized_and_level_1_cannot_carry_headers()
     {
         Assert.Equal((1, 2), (JobCommandCodec.GetFeatureLevel(Encode(First)), JobCommandCodec.GetFeatureLevel(Encode(Extended))));
@@ -90,7 +107,7 @@ public sealed class JobTableTests
 
         table.Apply(First with { AdmissionSettings = new(1 << 20, 0, []), Extension = new(default, details, [], [new("a", ["order"], 0, 0)]) }, Time);
 
-        Assert.Equal("other", Assert.Single(table.DroppedTypes));
+        Assert.Equal("other", Assert.Single(table.UnsubscribedTypes));
     }
 
     [Fact]

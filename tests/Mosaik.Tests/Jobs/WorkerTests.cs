@@ -92,10 +92,10 @@ public sealed class WorkerTests : IDisposable
         Assert.Equal((1, 1), (_seen.Count, queues[1].GetSchedules().Count));
     });
 
-    [Theory, InlineData(false), InlineData(true)]
-    public void A_job_without_a_handler_is_kept_if_an_earlier_release_subscribed_to_its_type(bool wasSubscribed) => _world.Run(async () =>
+    [Theory, InlineData(false, false), InlineData(false, true), InlineData(true, true)]
+    public void A_job_without_a_handler_is_skipped_only_if_it_was_meant_for_another_group(bool wasSubscribed, bool hasOtherSubscriber) => _world.Run(async () =>
     {
-        var queue = (await OpenAsync(1))[0];
+        var queue = (await OpenAsync(1, new() { ConsumerGroups = hasOtherSubscriber ? ["default", "audit"] : [] }))[0];
         await queue.EnqueueAsync("reminder", new() { Delay = TimeSpan.FromSeconds(630) });
         using var stop = new CancellationTokenSource();
         var earlierRelease = ProcessAsync(queue, new() { Types = [wasSubscribed ? nameof(String) : "other"] }, stop: stop.Token);
@@ -107,20 +107,117 @@ public sealed class WorkerTests : IDisposable
         await PassAsync(640);
 
         var group = queue.GetStatistics().ConsumerGroups[0];
-        Assert.Equal(wasSubscribed, group.Completed == 0);
+        Assert.Equal(!wasSubscribed && hasOtherSubscriber, group.Completed == 1);
+        Assert.Equal(!hasOtherSubscriber, group.DeadLetters == 1);
         Assert.Equal(wasSubscribed, group.Delayed + group.Waiting + group.Running == 1);
     });
 
-    [Fact]
-    public void Two_applications_in_the_default_group_are_reported() => _world.Run(async () =>
+    [Theory, InlineData(0), InlineData(1)]
+    public void A_second_application_in_the_default_group_takes_no_job_and_is_unready(int secondsBetweenStarts) => _world.Run(async () =>
     {
-        foreach (var (queue, application) in (await OpenAsync(3)).Zip(["Billing", "Billing", "Shipping"]))
+        var (queues, applications) = (await OpenAsync(3), (string[])["Billing", "Shipping", "Billing"]);
+        List<string> runBy = [];
+        await Task.WhenAll(Enumerable.Range(0, 30).Select(_ => queues[0].EnqueueAsync("backlog").AsTask()));
+        using var stop = new CancellationTokenSource();
+        foreach (var (queue, application) in queues.Zip(applications))
         {
             queue.Driver.AnnounceApplication(application);
-            _ = ProcessAsync(queue);
-            await PassAsync(1);
-            Assert.Equal(application == "Shipping", Findings.Contains("shared-default-group"));
+            _ = ProcessAsync(queue, new() { Concurrency = 2 }, (_, _) => RunAsync(application), stop.Token);
+            await PassAsync(secondsBetweenStarts);
         }
+
+        await PassAsync(20);
+        var winner = Assert.Single(runBy.Distinct(StringComparer.Ordinal));
+        Assert.Equal(30, runBy.Count);
+        Assert.Equal(applications.Select(name => name == winner), _nodes.Select(static node => node.CheckReadiness().IsReady));
+        var refused = _nodes[Array.FindIndex(applications, name => name != winner)];
+        Assert.Matches($"{winner} has workers.*IsSharedByApplications", Assert.Single(refused.CheckReadiness().Reasons));
+
+        Task RunAsync(string application)
+        {
+            runBy.Add(application);
+            return PassAsync(1);
+        }
+    });
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_refused_application_replaces_a_crashed_predecessor_but_not_an_application_that_restarts(bool hasCrashed) => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(3);
+        using var stop = new CancellationTokenSource();
+        queues[2].Driver.AnnounceApplication("Old");
+        _ = ProcessAsync(queues[2], stop: stop.Token);
+        await PassAsync(1);
+        if (hasCrashed)
+            _world.Crash(_nodes[2]);
+        queues[0].Driver.AnnounceApplication("New");
+        _ = ProcessAsync(queues[0]);
+        await PassAsync(5);
+        stop.Cancel();
+        await PassAsync(30);
+        await queues[1].EnqueueAsync("job");
+        await PassAsync(1);
+
+        Assert.Equal((hasCrashed, hasCrashed), (_seen.Count == 1, _nodes[0].CheckReadiness().IsReady));
+    });
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_handler_that_a_full_queue_refuses_enqueues_each_job_once(bool feedsOwnQueue) => _world.Run(async () =>
+    {
+        var options = new WorkQueueOptions { MaxBytes = 4096, WriteTimeout = TimeSpan.FromSeconds(1) };
+        var queues = await OpenAsync(3, options);
+        var targets = feedsOwnQueue ? queues : _nodes.ConvertAll(node => node.Jobs.WorkQueue<string>("mails", options));
+        await PassAsync(10);
+
+        // Equal jobs are intended, and the handler's list changes between its runs.
+        List<string> recipients = [.. Enumerable.Range(0, 100).Select(static i => $"{i / 2}")];
+        var runningCount = 0;
+        foreach (var (queue, target) in queues.Zip(targets).Take(feedsOwnQueue ? 1 : 3))
+            _ = ProcessAsync(queue, handler: (job, token) => job.Value == "newsletter" ? FanOutAsync(target, token) : Task.FromResult(0));
+        await queues[0].EnqueueAsync("newsletter");
+        await PassAsync(feedsOwnQueue ? 3 : 30);
+        recipients.Insert(0, "newcomer");
+        await PassAsync(10);
+        if (!feedsOwnQueue)
+            _ = ProcessAsync(targets[1]);
+        await PassAsync(60);
+
+        Assert.InRange(_seen.Count(static job => job.Value == "newsletter"), 2, 10);
+        Assert.Equal(recipients.Order(StringComparer.Ordinal), _seen.Select(static job => job.Value).Where(static value => value != "newsletter").Order(StringComparer.Ordinal));
+        Assert.Equal(0, queues[0].GetStatistics().Bytes);
+
+        async Task FanOutAsync(WorkQueue<string> target, CancellationToken token)
+        {
+            Assert.Equal(1, ++runningCount);
+            try
+            {
+                foreach (var recipient in recipients.ToList())
+                    Assert.True(await target.EnqueueAsync(recipient, null, token));
+            }
+            finally
+            {
+                runningCount--;
+            }
+        }
+    });
+
+    [Fact]
+    public void A_stopping_worker_returns_a_job_that_it_has_postponed_locally() => _world.Run(async () =>
+    {
+        var queue = (await OpenAsync(1))[0];
+        var small = _nodes[0].Jobs.WorkQueue<string>("small", new() { MaxBytes = 1024, WriteTimeout = TimeSpan.FromSeconds(1) });
+        using var stop = new CancellationTokenSource();
+        var worker = ProcessAsync(
+            queue, handler: (_, token) => Task.WhenAll(Enumerable.Range(0, 20).Select(i => small.EnqueueAsync($"{i}", null, token).AsTask())), stop: stop.Token);
+        await small.When.Online();
+        await queue.EnqueueAsync("job");
+        await PassAsync(4);
+        Assert.True(queue.GetStatistics().ConsumerGroups is [{ Running: 1 }]);
+
+        stop.Cancel();
+        await worker;
+
+        Assert.True(queue.GetJobs(JobState.Waiting).Jobs is [{ Attempts: 0 }]);
     });
 
     [Fact]
@@ -194,11 +291,11 @@ public sealed class WorkerTests : IDisposable
     private Task PassAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
 
     /// <summary>Opens the queue on each replica, and returns about 3 s after a multiple of 20 s, between the occurrences of the schedules.</summary>
-    private async Task<List<WorkQueue<string>>> OpenAsync(int replicas)
+    private async Task<List<WorkQueue<string>>> OpenAsync(int replicas, WorkQueueOptions? options = null)
     {
         for (var i = 0; i < replicas; i++)
             _nodes.Add(await _world.StartAsync("jobs", new() { Replicas = replicas }));
-        var queues = _nodes.ConvertAll(static node => node.Jobs.WorkQueue<string>("jobs"));
+        var queues = _nodes.ConvertAll(node => node.Jobs.WorkQueue<string>("jobs", options));
         foreach (var queue in queues)
             await queue.When.Online();
         await PassAsync(23 - (_world.Time.GetUtcNow().Second % 20));

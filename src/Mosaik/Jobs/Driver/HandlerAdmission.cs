@@ -8,7 +8,7 @@ namespace Mosaik.Jobs.Driver;
 
 /// <summary>
 /// Makes the handlers of other queues wait, in call order, until the node's quotas have room for their jobs. A refused handler starts again, so
-/// a handler whose jobs exceed the reserve would otherwise repeat its first jobs forever. Thread-safe.
+/// a handler whose jobs exceed the reserve would otherwise repeat its other work many times. Thread-safe.
 /// </summary>
 internal sealed class HandlerAdmission(JobDriver queue)
 {

@@ -88,6 +88,9 @@ internal sealed partial class JobDriver
             JobReply.Full => new WorkQueueFullException(Name, GetStatistics()),
             JobReply.GroupFull => Read(replica => new WorkQueueFullException(Name, replica.FindFullestGroup(call.Details.Type, Options.MaxBytes))),
             JobReply.TooManyGroups => CreateTooManyGroupsException(),
+            JobReply.Unsubscribed => new GroupOfflineException<Unit>(
+                Group.Id, commands: [], OfflineOutcome.NotSubmitted, OfflineReason.UpgradePending, assigned: null,
+                "no consumer group subscribes to the job's type, and the queue needs feature level 4 to keep such a job; deploy the subscriber first"),
             JobReply.GroupInUse => new InvalidOperationException(
                 $"The consumer group \"{call.Operation?.Name}\" of the work queue \"{Name}\" still has workers. Stop them before you remove it."),
             _ => IsClosed ? CreateClosedException() : CreateOfflineException(OfflineOutcome.NotSubmitted),

@@ -1,4 +1,6 @@
 using Mosaik.Diagnostics;
+using Mosaik.Discovery.Driver.Readiness;
+using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;
 
@@ -13,10 +15,11 @@ internal sealed partial class JobDriver
     private static readonly TimeSpan DropDegradesFor = TimeSpan.FromMinutes(10), DropIsShownFor = TimeSpan.FromDays(1);
 
     private readonly IDisposable _findingsRegistration;
+    private RefusedWorker? _refusal;
 
     /// <summary>
-    /// Sets the name that this process shows to other workers to "node (id) [application]". Two applications can then notice that they share
-    /// the default consumer group, and so take each other's jobs. The name is used because version 1 of the queue has no other text field.
+    /// Sets the name that this process shows to other workers to "node (id) [application]". The worker of a second application
+    /// in the default consumer group is then refused. The name is used because version 1 of the queue has no other text field.
     /// </summary>
     public void AnnounceApplication(string application)
     {
@@ -31,16 +34,32 @@ internal sealed partial class JobDriver
     public bool HasWorkerWithoutTimeout(string group) =>
         Read(_ => _session.Workers.Cast<JobWorker>().Any(worker => worker.Offer.Group == group && worker.Options.Timeout is null));
 
-    private static string[] GetDefaultGroupApplications(QueueReplicaCore replica) =>
-    [
-        .. replica.Processes.Where(static process => process.FindOffer(WorkerOptions.DefaultGroup) is not null)
-            .Select(static process => ParseApplication(process.Heartbeat.Node))
-            .OfType<string>().Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal),
-    ];
+    /// <summary>Makes the node unready while its worker is refused, so that the deployment stops. Runs under the lock.</summary>
+    private void ReportRefusal(string? rival)
+    {
+        if (rival == _refusal?.Rival)
+            return;
+        if (_refusal is not null)
+            Context.Discovery.Driver.Readiness.Remove(_refusal);
+        _refusal = rival is null ? null : new RefusedWorker(Name, rival);
+        if (_refusal is null)
+            return;
+        Context.Discovery.Driver.Readiness.Add(_refusal);
+        JobsLog.WorkerRefused(Logger, Name, _refusal.Reason);
+    }
 
-    // Returns "shop" for "node (id) [shop]", or null if the process has announced no application.
-    private static string? ParseApplication(string processName) =>
-        processName.Split(") [") is [_, .., var lastPart] && lastPart.EndsWith(']') ? SettingText.Visible(lastPart[..^1]) : null;
+    private Finding? FindUnsubscribedJobs(string queue)
+    {
+        if (Read(static replica => replica.Unsubscribed?[JobListKind.Successor].Min) is not { } oldestJob)
+            return null;
+        var type = JobText.Truncate(QueueReplicaCore.ReadUnsubscribedType(oldestJob) ?? "", JobLimits.MaxNameLength);
+        return new(
+            "jobs-unsubscribed", FindingLevel.Degraded, $"Jobs of {queue} have no subscriber.",
+            $"No consumer group subscribes to their types{(Options.Secret is null ? $", such as {SettingText.Visible(type)}" : "")}.",
+            "These jobs wait for their first subscriber, and count against MaxBytes.",
+            "Deploy a handler for each type that log event 9128 names. If no service needs the jobs, stop enqueuing them, and run "
+                + $"'mosaik jobs remove-group {CommandAdvice.FormatArguments(Options.Secret is null ? Name : "QUEUE", WorkerOptions.UnsubscribedGroup)}'.");
+    }
 
     private Finding? FindDroppedJobs(string queue)
     {
@@ -48,11 +67,11 @@ internal sealed partial class JobDriver
         var ageMs = QuorumUnixTimeMs - lastAt;
         if (count == 0 || ageMs >= DropIsShownFor.TotalMilliseconds)
             return null;
-        var types = Read(static replica => string.Join(", ", replica.DroppedTypes.TakeLast(3).Select(static type => JobText.Truncate(type, JobLimits.MaxNameLength))));
+        var types = Read(static replica => string.Join(", ", replica.UnsubscribedTypes.TakeLast(3).Select(static type => JobText.Truncate(type, JobLimits.MaxNameLength))));
         return new(
             "jobs-dropped", ageMs < DropDegradesFor.TotalMilliseconds ? FindingLevel.Degraded : FindingLevel.Notice, $"Jobs of {queue} were dropped.",
             $"No consumer group subscribed to their types{(Options.Secret is null ? $", such as {SettingText.Visible(types)}" : "")}. Dropped jobs: {count}.",
-            "These jobs never run.", "Deploy a handler for each type that log event 9126 names, and enqueue the jobs again. If no service needs a type, stop enqueuing it.");
+            "These jobs never run.", "Upgrade all members, deploy a handler for each type that log event 9126 names, and enqueue the jobs again.");
     }
 
     private IEnumerable<Finding> GetFindings()
@@ -62,6 +81,8 @@ internal sealed partial class JobDriver
             yield return finding;
         if (FindDroppedJobs(queue) is { } droppedJobs)
             yield return droppedJobs;
+        if (FindUnsubscribedJobs(queue) is { } unsubscribedJobs)
+            yield return unsubscribedJobs;
         var (overdueCount, conflictingCount) = Schedules.ProblemCounts;
         var hungCount = Read(_ => _session.Workers.Cast<JobWorker>().Sum(static worker => worker.AbandonedAttempts.Count));
         if (hungCount > 0)
@@ -73,11 +94,12 @@ internal sealed partial class JobDriver
                 "Pass the cancellation token to every call, and restart the node.");
         }
 
-        if (Read(GetDefaultGroupApplications) is { Length: > 1 } applications)
+        if (Read(_ => _session.GetDefaultGroupApplications()) is { Length: > 1 } applications)
         {
             yield return new(
                 "shared-default-group", FindingLevel.Degraded, $"Several applications share the consumer group 'default' of {queue}.",
-                $"The workers belong to {string.Join(" and ", applications.Take(3))}.", "Each application receives only some of the jobs.",
+                $"The workers belong to {string.Join(" and ", applications.Take(3).Select(static name => SettingText.Visible(name)))}.",
+                "Each application receives only some of the jobs.",
                 "Give each service its own consumerGroup. If the applications should compete, set WorkerOptions.IsSharedByApplications.");
         }
 
@@ -97,5 +119,18 @@ internal sealed partial class JobDriver
                 $"Schedules that this node omits or declares differently: {conflictingCount}.",
                 "Only the stored definition runs.", "Finish the rollout, or give all replicas the same schedules, expressions, time zones and policies.");
         }
+    }
+
+    private sealed record RefusedWorker(string Name, string Rival) : IReadinessComponent
+    {
+        public string Kind => "work queue";
+
+        public bool AffectsReadiness => true;
+
+        public string Reason => $"has refused this application's worker, because the application {SettingText.Visible(Rival)} has workers in the consumer "
+            + "group \"default\", and each application would receive only some of the jobs. Give each service its own consumerGroup. If the applications "
+            + "should compete, or if this one was renamed, set WorkerOptions.IsSharedByApplications";
+
+        public ComponentReadiness CheckReadiness(ReadinessContext readinessContext) => ComponentReadiness.NotReady(Reason);
     }
 }

@@ -1,11 +1,13 @@
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Groups;
 using Mosaik.Jobs.Protocol;
+using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// A feature level is a version of the work queue's command format. The leader activates all levels by itself, but a queue remains at
+// A feature level is a version of the work queue's command format. The leader activates levels 2 and 3 by itself, but a queue remains at
 // level 1 while a node with 0.3 leads, or while the activation is postponed. A call that needs level 2 (JobLimits.ControlLevel) then requests it.
 //
 // _session batches this node's calls into Raft commands. Calls that need level 2 are kept out of it until the activation ends, so that a
@@ -14,11 +16,17 @@ internal sealed partial class JobDriver
 {
     private static readonly TimeSpan LevelRequestInterval = TimeSpan.FromSeconds(5);
 
+    // All requests of this process and the renewal of its lease wait meanwhile.
+    private static readonly TimeSpan LevelFourTimeout = TimeSpan.FromSeconds(2);
+
     private PendingLevelActivation? _activation;
-    private TimeSpan _nextLevelRequestAt;
+    private TimeSpan _nextLevelRequestAt, _nextLevelFourRequestAt;
 
     /// <summary>Whether the group accepts commands of level 2. The replica reaches that level with the first such command.</summary>
     public bool IsLevelTwoActive => Group.When.Status.Current.Core.ActiveLevel >= JobLimits.ControlLevel;
+
+    /// <summary>Whether the group accepts commands of level 4, which keep the jobs that have no subscriber.</summary>
+    public bool KeepsUnsubscribedJobs => Group.When.Status.Current.Core.ActiveLevel >= JobLimits.UnsubscribedLevel;
 
     /// <summary>Activates feature level 2, and waits until the local replica has every change that completed before this call.</summary>
     public async ValueTask ActivateFeatureLevelAndCatchUpAsync(CancellationToken cancellationToken) =>
@@ -27,6 +35,30 @@ internal sealed partial class JobDriver
     /// <summary>Activates the feature level at which the queue accepts cancellations from an outbox.</summary>
     public ValueTask ActivateCancellationsAsync(CancellationToken cancellationToken) =>
         Group.ActivateFeatureLevelAsync(JobLimits.CancellationLevel, cancellationToken);
+
+    /// <summary>Activates level 4 for an unsent command. The command waits, so that the jobs of this process keep their order.</summary>
+    private async ValueTask<JobCommand> KeepOrRefuseUnsubscribedJobsAsync(JobCommand command)
+    {
+        using var deadline = new Deadline(Context.TimeProvider, LevelFourTimeout, "Activating a feature level");
+        try
+        {
+            if (Context.Now >= _nextLevelFourRequestAt)
+                await Group.ActivateFeatureLevelAsync(JobLimits.UnsubscribedLevel, deadline.Token).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is GroupOfflineException or OperationCanceledException)
+        {
+            _nextLevelFourRequestAt = Context.Now + LevelRequestInterval; // the refused calls report the failure
+        }
+
+        lock (SyncRoot)
+        {
+            _session.KeepsUnsubscribedJobs = KeepsUnsubscribedJobs;
+            command = _session.KeepOrRefuseUnsubscribedJobs(command, QuorumUnixTimeMs);
+        }
+
+        Wake();
+        return command;
+    }
 
     /// <summary>Defers a call that must wait for the activation of level 2, and returns whether it did. Runs under the lock.</summary>
     private bool TryDeferUntilFeatureLevel(Call call)

@@ -89,6 +89,19 @@ internal sealed partial class JobDriver
         Wake();
     }
 
+    /// <summary>Called instead of <see cref="OnHandlerReturned"/> for a handler that must start again in this process, if that is possible.</summary>
+    public bool TryPostponeLocally(LocalAttempt attempt, TimeSpan delay, bool awaitsOwnQueue)
+    {
+        lock (SyncRoot)
+        {
+            if (!_session.TryPostponeLocally(attempt, Context.Now + delay, awaitsOwnQueue))
+                return false;
+        }
+
+        Wake();
+        return true;
+    }
+
     /// <summary>Waits until the workers started by the given queue handle have stopped, for at most <see cref="StopTimeout"/>.</summary>
     public async Task WaitForWorkersAsync(object queueHandle)
     {

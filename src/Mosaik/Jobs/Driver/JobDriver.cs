@@ -119,13 +119,14 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         lock (SyncRoot)
         {
             _session.SetSoleMember(IsSoleMember);
-            _session.IsLevelTwoActive = IsLevelTwoActive;
+            (_session.IsLevelTwoActive, _session.KeepsUnsubscribedJobs) = (IsLevelTwoActive, KeepsUnsubscribedJobs);
             if (Context.Policy.ApplicationTime is not null)
                 _session.ObserveTime(QuorumUnixTimeMs); // ApplicationTime is a test clock, whose jumps can make delayed jobs due
             _session.IsSuspended = isReady is null or false;
             var nextDeadline = _session.Advance(Context.Now, Group.IsLeader, Group.TimeoutsStartAt);
             RunEffects();
             RequestFeatureLevelForWorkers();
+            ReportRefusal(_session.RivalApplication);
             if (isReady is false)
                 wakeAt = TimeMath.Min(wakeAt, Context.Now + ReadinessPollInterval);
             return TimeMath.Min(nextDeadline, wakeAt);
@@ -135,8 +136,15 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     protected override async ValueTask SendAsync()
     {
         JobCommand command;
+        bool wouldDropJobs;
         lock (SyncRoot)
+        {
             command = _session.TakeCommand(Context.Now);
+            wouldDropJobs = _session.Replica.WouldDropJobs(command, QuorumUnixTimeMs);
+        }
+
+        if (wouldDropJobs)
+            command = await KeepOrRefuseUnsubscribedJobsAsync(command).ConfigureAwait(false);
         foreach (var expiration in command.Expirations) // processes whose lease has run out; their jobs are delivered again
             LogExpiration(expiration.Session);
         try
@@ -159,6 +167,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     protected override void OnClosed()
     {
         _session.Close();
+        ReportRefusal(rival: null);
         RunEffects();
         foreach (var waiter in _waiters.Values)
             waiter.TrySetException(CreateClosedException());
@@ -240,16 +249,22 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         {
             foreach (var job in command.Jobs)
                 CopiedValues.Add(job.Body);
-            var droppedTypes = driver._session.Replica.DroppedTypes; // payload types whose jobs had no subscriber
-            var loggedCount = droppedTypes.Count;
+            var replica = driver._session.Replica;
+            var (loggedCount, droppedCount) = (replica.UnsubscribedTypes.Count, replica.DroppedJobs.Count);
             lock (driver.SyncRoot)
             {
                 driver._session.Apply(command, context.Time.ToUnixTimeMilliseconds(), driver.Context.Now);
                 driver.NotifyWaiters(driver._session.Replica.FinishedIds);
             }
 
-            for (var i = loggedCount; i < droppedTypes.Count; i++)
-                JobsLog.TypeDropped(driver.Logger, driver.Name, SettingText.Visible(droppedTypes[i]));
+            for (var i = loggedCount; i < replica.UnsubscribedTypes.Count; i++)
+            {
+                if (replica.DroppedJobs.Count > droppedCount)
+                    JobsLog.TypeDropped(driver.Logger, driver.Name, SettingText.Visible(replica.UnsubscribedTypes[i]));
+                else
+                    JobsLog.TypeUnsubscribed(driver.Logger, driver.Name, SettingText.Visible(replica.UnsubscribedTypes[i]));
+            }
+
             driver.Wake();
         }
 

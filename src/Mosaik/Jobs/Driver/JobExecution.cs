@@ -15,7 +15,7 @@ namespace Mosaik.Jobs.Driver;
 /// <list type="bullet">
 /// <item>A job that fails is retried with backoff, up to its attempt limit.</item>
 /// <item>A job whose handler is canceled, hits a full queue or quota, or cannot read current data, is <c>Returned</c> without a failure.
-/// A timeout is a failure.</item>
+/// A timeout is a failure. If such a refused handler has already enqueued jobs, this process keeps the attempt and starts it again.</item>
 /// <item>A job that cannot be deserialized is <c>Declined</c> and redelivered, because another release may be able to read it.</item>
 /// </list>
 /// </summary>
@@ -34,8 +34,12 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     private readonly CancellationTokenSource _cancellation = new();
     private (string? Type, string Message)? _failure; // for telemetry only
     private WorkerOptions? _handlerOptions; // null until the payload has been deserialized
-    private volatile bool _hasTimedOut;
+    private EnqueuedJobs? _enqueuedJobs;
+    private volatile bool _hasTimedOut, _hasReturned, _feedsOwnQueue;
     private int _isFailureReportClaimed;
+
+    /// <summary>The execution whose handler the calling code runs in, or null.</summary>
+    public static AsyncLocal<JobExecution?> Current { get; } = new();
 
     public LocalAttempt Attempt => attempt;
 
@@ -52,6 +56,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     public static JobExecution Start(JobDriver driver, LocalAttempt attempt)
     {
         var execution = new JobExecution(driver, attempt, (JobWorker)attempt.Worker!); // a started attempt has a worker
+        execution._enqueuedJobs = (attempt.Execution as JobExecution)?._enqueuedJobs; // the attempt was postponed locally
+        execution._enqueuedJobs?.StartNextRun();
         _ = driver.Context.Scheduler.StartApplicationCode(execution.RunAsync); // RunAsync reports its completion to the driver
         return execution;
     }
@@ -63,6 +69,14 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     public UniqueId ComputeJobIdentity() => ((UniqueId)driver.Group.Definition.IdWithoutSafety)
         .Derive(FormattableString.Invariant($"created {driver.Group.When.Status.Current.Core.History?.CreatedAt ?? 0}"))
         .Derive($"group {ConsumerGroup}").Derive(Job.Body.AsSpan());
+
+    /// <summary>Returns the record for a job that the handler is about to enqueue, or null for a task that has outlived the handler.</summary>
+    public EnqueuedJobs? OnEnqueuing(JobDriver? queue)
+    {
+        if (queue == driver)
+            _feedsOwnQueue = true;
+        return _hasReturned ? null : LazyInitializer.EnsureInitialized(ref _enqueuedJobs, static () => new());
+    }
 
     public ValueTask<bool> SettleAsync(Outcome outcome, TimeSpan delay = default, string error = "")
     {
@@ -127,6 +141,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         var result = new AttemptResult(Outcome.Returned); // remains the result if the handler is canceled
         var startedAt = driver.Context.Now;
         GroupQuota.HandlerQueue.Value = driver; // lets the handler use the reserves of the queues and quotas
+        Current.Value = this;
         var span = driver.Telemetry.StartProcess(attempt.Assignment);
         try
         {
@@ -162,7 +177,14 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         finally
         {
             driver.Telemetry.EndProcess(span, ConsumerGroup, startedAt, _failure);
-            driver.OnHandlerReturned(attempt, result.Outcome, result.Delay, result.Error);
+            _hasReturned = true;
+            var isKept = result.IsBackpressure && _enqueuedJobs is { IsEmpty: false } jobs
+                && driver.TryPostponeLocally(attempt, result.Delay, awaitsOwnQueue: _feedsOwnQueue && !jobs.HasProgressed);
+            if (!isKept)
+            {
+                _enqueuedJobs = null;
+                driver.OnHandlerReturned(attempt, result.Outcome, result.Delay, result.Error);
+            }
         }
     }
 
@@ -188,7 +210,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         }
         else if (TryClaimFailureReport())
         {
-            var (outcome, delay, error) = RetryOrGiveUp(CreateTimeoutError(cause: null));
+            var (outcome, delay, error, _) = RetryOrGiveUp(CreateTimeoutError(cause: null));
             driver.Abandon(attempt, outcome, delay, error);
         }
     }
@@ -203,7 +225,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     {
         var delay = ComputeBackoff(BackpressureDelay, BackpressureDelay, doublings: 0);
         JobsLog.Backpressure(driver.Logger, error, driver.Name, Job.Number, delay);
-        return new(Outcome.Returned, delay);
+        return new(Outcome.Returned, delay, IsBackpressure: true);
     }
 
     private AttemptResult Discard(Exception error)
@@ -246,5 +268,5 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         return TimeSpan.FromMilliseconds((long)(delayMs * jitter));
     }
 
-    private readonly record struct AttemptResult(Outcome Outcome, TimeSpan Delay = default, string Error = "");
+    private readonly record struct AttemptResult(Outcome Outcome, TimeSpan Delay = default, string Error = "", bool IsBackpressure = false);
 }

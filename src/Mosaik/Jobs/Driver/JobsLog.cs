@@ -51,9 +51,17 @@ internal static partial class JobsLog
     public static partial void TypeSkipped(ILogger logger, string queue, string consumerGroup, string type);
 
     [LoggerMessage(9126, LogLevel.Warning,
-        "Work queue {Queue}: a job of the type {Type} was dropped, because no consumer group subscribed to that type. "
-        + "Further dropped jobs of the type are not logged. Deploy subscribers before publishers.")]
+        "Work queue {Queue}: a job of the type {Type} was dropped, because no consumer group subscribed to that type, and the queue has not "
+        + "activated feature level 4. Further dropped jobs of the type are not logged. Upgrade all members, and enqueue the jobs again.")]
     public static partial void TypeDropped(ILogger logger, string queue, string type);
+
+    [LoggerMessage(9128, LogLevel.Warning,
+        "Work queue {Queue}: no consumer group subscribes to the type {Type}, so its jobs wait for the first subscriber. "
+        + "Deploy a handler for that type, or stop enqueuing it.")]
+    public static partial void TypeUnsubscribed(ILogger logger, string queue, string type);
+
+    [LoggerMessage(9129, LogLevel.Error, "Work queue {Queue} {Reason}.")]
+    public static partial void WorkerRefused(ILogger logger, string queue, string reason);
 
     [LoggerMessage(5506, LogLevel.Warning,
         "Work queue {Queue}: node {Node} has not renewed its lease, so it has crashed or is unreachable. "
@@ -74,7 +82,8 @@ internal static partial class JobsLog
     [LoggerMessage(9149, LogLevel.Debug, "Work queue {Queue}: an outbox could not be searched for a job.")]
     public static partial void OutboxNotSearched(ILogger logger, Exception error, string queue);
 
-    [LoggerMessage(9150, LogLevel.Warning, "The outbox of {Outbox} could not forward its jobs. The jobs stay in the outbox, and forwarding is retried.")]
+    [LoggerMessage(9150, LogLevel.Warning,
+        "The outbox of {Outbox} could not forward its jobs. The jobs stay in the outbox, and forwarding is retried without enqueuing a job twice.")]
     public static partial void ForwardingFailed(ILogger logger, Exception error, string outbox);
 
     [LoggerMessage(9151, LogLevel.Warning,

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using PolyType;
 
 namespace Mosaik.Jobs.Protocol;
 
@@ -14,10 +15,12 @@ internal sealed record CommandExtension(JobOrigin Origin, JobDetails[] Details, 
     /// </summary>
     public static ReadOnlySpan<byte> Marker => [0x80, 0x00];
 
-    /// <summary>The prefix of level 3 commands, which have the same fields. Older decoders reject it for the same reason.</summary>
-    public static ReadOnlySpan<byte> LevelThreeMarker => [0x81, 0x00];
+    /// <summary>Whether the queue keeps this command's jobs that have no subscriber. Only the prefix of level 4 encodes this value.</summary>
+    [PropertyShape(Ignore = true)]
+    public bool KeepsUnsubscribedJobs { get; init; }
 
-    public int GetFeatureLevel() => Controls.Length == 0 ? JobLimits.ControlLevel : Controls.Max(static control => control.GetFeatureLevel());
+    public int GetFeatureLevel() => KeepsUnsubscribedJobs ? JobLimits.UnsubscribedLevel
+        : Controls.Length == 0 ? JobLimits.ControlLevel : Controls.Max(static control => control.GetFeatureLevel());
 
     public bool IsValid(int jobCount)
     {

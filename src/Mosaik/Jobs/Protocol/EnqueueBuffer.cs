@@ -85,6 +85,12 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
         });
     }
 
+    public void CompleteRequest(JobRequest request, int result)
+    {
+        if (request.TryComplete(result, completedRequests))
+            _pendingBytes -= request.Bytes;
+    }
+
     private long GetSizeLimit(QueueReplicaCore replica) => JobLimits.GetLimitWithReserve(maxBytes, origin, GetNextJobBytes(replica));
 
     private long GetNextJobBytes(QueueReplicaCore replica) =>
@@ -94,11 +100,5 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
     {
         var rejection = _retryAt is null ? JobReply.NotSubmitted : JobReply.Full;
         CompleteRequest(request, outcome == OfflineOutcome.Unknown ? JobReply.Unknown : rejection);
-    }
-
-    private void CompleteRequest(JobRequest request, int result)
-    {
-        if (request.TryComplete(result, completedRequests))
-            _pendingBytes -= request.Bytes;
     }
 }

@@ -1,4 +1,5 @@
 using System.Collections.ObjectModel;
+using System.IO.Hashing;
 using System.Text;
 using Mosaik.Postcard;
 
@@ -82,6 +83,9 @@ internal readonly ref struct JobBody
         }
     }
 
+    /// <summary>Hashes the body without its trace context, which differs between two runs of the code that enqueues the job.</summary>
+    public UInt128 HashContent() => XxHash128.HashToUInt128(Payload, Hash(_customHeaders, Hash(Key, Hash(Id, seed: 0))));
+
     public IReadOnlyDictionary<string, string> ReadCustomHeaders()
     {
         if (_customHeaders.IsEmpty)
@@ -92,4 +96,6 @@ internal readonly ref struct JobBody
             headers[name] = value;
         return headers;
     }
+
+    private static long Hash(ReadOnlySpan<byte> bytes, long seed) => unchecked((long)XxHash3.HashToUInt64(bytes, seed));
 }

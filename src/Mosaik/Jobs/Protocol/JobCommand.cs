@@ -114,6 +114,9 @@ internal sealed partial record JobReply(int[] Results)
 
     /// <summary>The job exceeds a consumer group's quota. It fails immediately, because waiting would block other groups' jobs.</summary>
     public const int GroupFull = -6;
+
+    /// <summary>The sending process has refused the request, because the queue would drop its job.</summary>
+    public const int Unsubscribed = -7;
 }
 
 internal enum Outcome : byte

@@ -37,6 +37,11 @@ internal sealed record JobControl(ControlVerb Verb)
         ? JobLimits.CancellationLevel
         : JobLimits.ControlLevel;
 
+    /// <summary>Returns the types of the jobs that the control enqueues.</summary>
+    public IEnumerable<string?> GetJobTypes() => Schedule is { RunAt: > 0 } change
+        ? [(change.Job ?? change.Value?.Job)?.Details.Type]
+        : (Batch?.Jobs ?? []).Where(static row => !PreparedJob.IsCancellation(row.Job)).Select(static row => PreparedJob.Decode(row.Job)?.Details.Type);
+
     /// <summary>Returns the approximate size of the variable-length fields, which counts toward the size limit of a Raft command.</summary>
     public int CountBytes() => Id.Length + (Batch?.Jobs.Sum(static job => job.Job.Length) ?? 0)
         + (int)(Schedule?.Value?.CountBytes() ?? 0) + (Schedule?.Job?.Body.Length ?? 0);

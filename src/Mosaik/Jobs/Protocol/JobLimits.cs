@@ -3,9 +3,10 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>The limits of a work queue. They affect the state machine's behavior, so all members must use the same values.</summary>
 internal static class JobLimits
 {
-    public const int MaxFeatureLevel = 3; // the newest version of the state machine's command set
+    public const int MaxFeatureLevel = 4; // the newest version of the state machine's command set
     public const int BaselineFeatureLevel = 3; // the newest version that the previous release supports
     public const int ControlLevel = 2, CancellationLevel = 3; // the levels that job control and the cancellations in outboxes need
+    public const int UnsubscribedLevel = 4; // the level at which a queue keeps the jobs to which no consumer group subscribes
     public const int MaxPayloadBytes = 1024 * 1024;
     public const int MaxNameLength = 64;
 

@@ -12,6 +12,9 @@ namespace Mosaik.Jobs.Protocol;
 // 3. The attempt is settled: its result is sent to the queue, which removes the assignment. Outcome.Returned gives the job back unfinished.
 // A handler that keeps running after its assignment was removed is lingering, and its slot is not offered.
 //
+// A handler that was refused after it has enqueued jobs is postponed locally: the process keeps the attempt, because only this process knows
+// which jobs the handler must not enqueue again. It offers one more slot meanwhile, so that other jobs can run and free the space.
+//
 // A stopping worker lets its handlers run until DrainDeadline, and then cancels them. It then waits until LeaveDeadline for the queue to
 // confirm that it has given back its jobs.
 internal sealed partial class JobSessionCore
@@ -59,11 +62,28 @@ internal sealed partial class JobSessionCore
         attempt.Worker = null;
     }
 
+    /// <summary>Frees the slot of a handler that has exited, and starts it again at <paramref name="resumeAt"/>. Returns false if that is impossible.</summary>
+    /// <param name="attempt">The attempt, which has no result yet.</param>
+    /// <param name="resumeAt">The earliest time of the next start.</param>
+    /// <param name="awaitsOwnQueue">Whether the handler can continue only after other jobs of this queue have run.</param>
+    public bool TryPostponeLocally(LocalAttempt attempt, TimeSpan resumeAt, bool awaitsOwnQueue)
+    {
+        if (attempt is not { Worker: { IsStopping: false } worker, IsAssigned: true, Settlement: null, IsHandlerCanceled: false })
+            return false;
+        var blocksOtherJobs = CountPostponed(worker) + 1 >= JobLimits.MaxConcurrency
+            || (Replica.ConcurrencyLimit > 0 && Replica.Processes.Sum(process => process.CountRunning(worker.Offer.Group)) >= Replica.ConcurrencyLimit);
+        if (awaitsOwnQueue && blocksOtherJobs)
+            return false;
+        worker.RunningHandlerCount--;
+        (attempt.Worker, attempt.ResumeAt) = (null, resumeAt);
+        return true;
+    }
+
     // A running handler needs the lease until the queue accepts its result. IsSettlementAccepted is null until the queue has replied.
     private static bool DependsOnLease(LocalAttempt attempt) => attempt is { Worker: not null, IsLeaseLost: false, IsSettlementAccepted: not true };
 
     private IEnumerable<WorkerOffer> GetOffers() =>
-        _workers.Where(static worker => !worker.IsStopping).Select(worker => worker.Offer with { Slots = CountOfferedSlots(worker) })
+        _workers.Where(worker => !worker.IsStopping && !IsRefused(worker)).Select(worker => worker.Offer with { Slots = CountOfferedSlots(worker) })
             .Concat(GetPlaceholders().Select(static placeholder => new WorkerOffer(placeholder.Group, Slots: 0, MaxCrashes: 1)));
 
     private int CountOfferedSlots(LocalWorker worker)
@@ -71,7 +91,16 @@ internal sealed partial class JobSessionCore
         // After a whole lease period without work, the process is idle. It then offers no slots, so that it can switch to a long lease.
         if (_isIdle || IsSuspended)
             return 0;
-        return worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.IsLingering);
+        var lingeringCount = _attempts.Count(attempt => attempt.Worker == worker && attempt.IsLingering);
+        return Math.Min(JobLimits.MaxConcurrency, worker.Offer.Slots - lingeringCount + CountPostponed(worker));
+    }
+
+    private int CountPostponed(LocalWorker worker)
+    {
+        var count = 0;
+        foreach (var attempt in _attempts)
+            count += attempt is { ResumeAt: not null, Settlement: null } && attempt.Assignment.Group == worker.Offer.Group ? 1 : 0;
+        return count;
     }
 
     private void AdvanceWorkers(TimeSpan now)
@@ -93,7 +122,7 @@ internal sealed partial class JobSessionCore
             if (attempt.Worker is { } worker)
                 CancelIfNeeded(attempt, worker, isLeaseValid);
             else if (attempt is { IsAssigned: true, Settlement: null })
-                StartOrReturnJob(attempt, isLeaseFresh);
+                StartOrReturnJob(attempt, isLeaseFresh && IsDue(attempt, now));
         }
 
         _attempts.RemoveAll(attempt =>
@@ -172,16 +201,20 @@ internal sealed partial class JobSessionCore
         }
     }
 
-    private void StartOrReturnJob(LocalAttempt attempt, bool isLeaseFresh)
+    private bool IsDue(LocalAttempt attempt, TimeSpan now) =>
+        attempt.ResumeAt is not { } resumeAt || (now >= resumeAt && Replica.FindGroup(attempt.Assignment.Group) is { Policy.IsPaused: false });
+
+    private void StartOrReturnJob(LocalAttempt attempt, bool mayStart)
     {
         var worker = _workers.Find(candidate => candidate.Offer.Group == attempt.Assignment.Group);
-        if (worker is not { IsStopping: false } || IsSuspended || attempt.IsJobCanceled || IsOverbooked(worker))
+        if (worker is not { IsStopping: false } || IsSuspended || IsRefused(worker) || attempt.IsJobCanceled
+            || (attempt.ResumeAt is null && IsOverbooked(worker)))
         {
             Settle(attempt, Outcome.Returned);
         }
-        else if (isLeaseFresh && worker.RunningHandlerCount < worker.Offer.Slots)
+        else if (mayStart && worker.RunningHandlerCount < worker.Offer.Slots)
         {
-            attempt.Worker = worker;
+            (attempt.Worker, attempt.ResumeAt) = (worker, null);
             worker.RunningHandlerCount++;
             Effects.AttemptsToStart.Add(attempt);
         }

@@ -52,6 +52,9 @@ internal sealed partial class JobSessionCore
     /// <summary>Whether the queue's group has activated feature level 2.</summary>
     public bool IsLevelTwoActive { get; set; }
 
+    /// <summary>Whether the queue's group has activated feature level 4, so that commands may have jobs without a subscriber.</summary>
+    public bool KeepsUnsubscribedJobs { get; set; }
+
     /// <summary>Whether a local worker's subscription cannot be sent until feature level 2 (the newer command format) is active.</summary>
     public bool IsAwaitingLevelTwo => !UsesLevelTwo && _workers.Exists(static worker => worker.Subscription is not null);
 
@@ -102,6 +105,7 @@ internal sealed partial class JobSessionCore
         if (Replica.Sessions.IsNew(command.Number))
             _lastAppliedAt = now;
         Replica.Apply(command, time);
+        CheckApplications(command);
         TrackLease(command.Number.Session, now);
         foreach (var expiration in command.Expirations)
             TrackLease(expiration.Session, now);
@@ -160,7 +164,7 @@ internal sealed partial class JobSessionCore
             _requests.BuildOperations(),
             FindExpiredLeases(now))
         {
-            Extension = extension,
+            Extension = extension is not null && KeepsUnsubscribedJobs ? extension with { KeepsUnsubscribedJobs = true } : extension,
         };
         return _inFlightCommand;
     }
@@ -171,8 +175,18 @@ internal sealed partial class JobSessionCore
         Settlements = Array.ConvertAll(_inFlightCommand.Settlements, ReturnIfDiscarded),
         Jobs = _requests.BuildJobs(),
         Operations = _requests.BuildOperations(),
-        Extension = _inFlightCommand.Extension is { } extension ? extension with { Controls = _requests.BuildControls() } : null,
+        Extension = _inFlightCommand.Extension is { } extension
+            ? extension with { Controls = _requests.BuildControls(), KeepsUnsubscribedJobs = extension.KeepsUnsubscribedJobs || KeepsUnsubscribedJobs }
+            : null,
     };
+
+    /// <summary>Returns the unsent command in a form that loses no job. Below feature level 4, the requests without a subscriber fail.</summary>
+    public JobCommand KeepOrRefuseUnsubscribedJobs(JobCommand command, long time)
+    {
+        if (!KeepsUnsubscribedJobs)
+            _requests.RefuseUnsubscribed(types => Replica.WouldDrop(types, command, time));
+        return _inFlightCommand = RebuildCommand();
+    }
 
     /// <summary>Handles the reply to the in-flight command, after the local replica has applied that command.</summary>
     public void OnExecuted(TimeSpan now)

@@ -53,6 +53,9 @@ internal sealed class LocalAttempt(Assignment assignment)
     /// </summary>
     public bool IsLingering { get; set; }
 
+    /// <summary>The time after which a locally postponed handler starts again. The driver's periodic check notices that time.</summary>
+    public TimeSpan? ResumeAt { get; set; }
+
     /// <summary>The first result reported for this attempt. Later results are ignored.</summary>
     public Settlement? Settlement { get; set; }
 

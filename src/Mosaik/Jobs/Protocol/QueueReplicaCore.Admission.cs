@@ -18,12 +18,6 @@ internal sealed partial class QueueReplicaCore
     /// <remarks>It covers jobs with their error texts, job ids, schedules, and the receipts that deduplicate jobs from outboxes.</remarks>
     public long Bytes => _jobBytes + _ids.Bytes + Receipts.Bytes + _scheduleBytes;
 
-    /// <summary>The types of the jobs that had no subscriber. Snapshots omit this diagnostic value, so replicas may disagree on it.</summary>
-    public List<string> DroppedTypes { get; } = [];
-
-    /// <summary>The number of the jobs that had no subscriber, and the queue's time at the last of them. Snapshots omit it too.</summary>
-    public (long Count, long LastAt) DroppedJobs { get; private set; }
-
     /// <summary>
     /// Returns how far a handler may exceed the node's quotas to enqueue here. A queue with a backlog gets the least, so that an early stage
     /// of a pipeline cannot use up the space that the later stages need. Jobs that backpressure has postponed count as a backlog.
@@ -71,7 +65,7 @@ internal sealed partial class QueueReplicaCore
     }
 
     /// <summary>Returns the subscriber of a type that has the least space left in its quota.</summary>
-    public ConsumerGroupState? FindFullestGroup(string? type, long maxBytes) => _groups.Where(group => group.Policy.Subscription.Includes(type))
+    public ConsumerGroupState? FindFullestGroup(string? type, long maxBytes) => _groups.Where(group => Stores(group, type))
         .MinBy(group => GetQuota(group, maxBytes) - group.Bytes);
 
     /// <summary>
@@ -134,15 +128,14 @@ internal sealed partial class QueueReplicaCore
         int bodyBytes, string? id, string? type, JobOrigin origin, AdmissionSettings admission, long precedingBytes = 0)
     {
         var existingEntry = _ids.Find(id);
-        long copyBytes = JobLimits.OverheadBytes + bodyBytes;
+        var copyBytes = JobLimits.OverheadBytes + bodyBytes + CountTypeLabelBytes(type);
         var growth = (CountJobCopies(type) * copyBytes) + (existingEntry is null ? JobIds.GetSize(id) : 0);
         var exceedsQuota = false;
         foreach (var group in _groups)
         {
             var replacedBytes = existingEntry is null ? 0 : group.Find(existingEntry.Number)?.CountBytes() ?? 0;
             growth -= replacedBytes;
-            exceedsQuota |= group.Policy.Subscription.Includes(type)
-                && ExceedsQuota(group, precedingBytes + copyBytes - replacedBytes, origin, admission);
+            exceedsQuota |= Stores(group, type) && ExceedsQuota(group, precedingBytes + copyBytes - replacedBytes, origin, admission);
         }
 
         return (growth, exceedsQuota);
@@ -156,37 +149,37 @@ internal sealed partial class QueueReplicaCore
             Withdraw(existingEntry, WithdrawalReason.Replaced); // deletes the queued copies, and prevents retries of the running ones
         if (job.ScheduleOccurrence is { } occurrence)
             RecordLevelOneProgress(occurrence.Name, occurrence.Definition);
-        if (details.Type is { } type && CountJobCopies(type) == 0)
-            RecordDrop(type);
         var storedJob = new StoredJob(++_lastJobNumber, Time + job.DelayMs, job.Body, null);
         if (id is not null)
             _ids.Assign(id, storedJob.Number, CountJobCopies(details.Type), admission.DeduplicationWindowMs, Time);
         foreach (var group in _groups)
         {
-            if (!group.Policy.Subscription.Includes(details.Type))
-                continue;
-            if (existingEntry is not null && MustWaitForReplacedJob(group, storedJob, existingEntry.Id))
-                group.AddToList(JobListKind.Successor, storedJob);
-            else
-                group.Add(storedJob, Time);
-            group.Counters.EnqueuedCount++;
-            AdjustSize(group, storedJob, sign: 1);
+            if (group.Name != WorkerOptions.UnsubscribedGroup && group.Policy.Subscription.Includes(details.Type))
+                AddCopy(group, storedJob, existingEntry?.Id);
         }
+
+        if (!HasSubscriber(details.Type))
+            StoreUnsubscribed(storedJob, details.Type);
     }
 
-    private void RecordDrop(string type)
+    private void AddCopy(ConsumerGroupState group, StoredJob storedJob, string? replacedId)
     {
-        DroppedJobs = (DroppedJobs.Count + 1, Time);
-        if (DroppedTypes.Count < JobLimits.MaxJobTypes && !DroppedTypes.Contains(type))
-            DroppedTypes.Add(type);
+        if (replacedId is not null && MustWaitForReplacedJob(group, storedJob, replacedId))
+            group.AddToList(JobListKind.Successor, storedJob);
+        else
+            group.Add(storedJob, Time);
+        group.Counters.EnqueuedCount++;
+        AdjustSize(group, storedJob, sign: 1);
     }
 
     private int CountJobCopies(string? type)
     {
-        var count = _groups.Count == 0 ? 1 : 0; // the placeholder group will store one copy
+        var count = 0;
         foreach (var group in _groups)
-            count += group.Policy.Subscription.Includes(type) ? 1 : 0;
-        return count;
+            count += Stores(group, type) ? 1 : 0;
+
+        // The placeholder group and the group for jobs without a subscriber are created with their first job.
+        return _groups.Count == 0 || _keepsUnsubscribedJobs ? Math.Max(1, count) : count;
     }
 
     // A job that originates in a handler may exceed the quota by a reserve. Otherwise handlers that enqueue could not drain a full group.
@@ -224,7 +217,8 @@ internal sealed partial class QueueReplicaCore
     private void AdjustSize(ConsumerGroupState group, StoredJob job, int sign)
     {
         _jobBytes += sign * job.CountBytes();
-        _errorBytes += sign * (long)sizeof(char) * (job.History?.Error.Length ?? 0);
+        if (job.History is { } history && group.Name != WorkerOptions.UnsubscribedGroup) // that group stores types instead of errors
+            _errorBytes += sign * (long)sizeof(char) * history.Error.Length;
         group.Bytes += sign * job.CountBytes();
     }
 }

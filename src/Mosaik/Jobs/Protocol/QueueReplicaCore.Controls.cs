@@ -191,5 +191,6 @@ internal sealed partial class QueueReplicaCore
         // Remember the unsubscribed types, so that their remaining jobs fail for lack of a handler instead of being skipped.
         var formerTypes = group.Policy.Subscription.Types.Concat(group.Policy.FormerTypes).Except(mergedSubscription.Types, StringComparer.Ordinal);
         group.Policy = group.Policy with { Subscription = mergedSubscription, FormerTypes = [.. formerTypes.Take(JobLimits.MaxJobTypes)] };
+        ClaimUnsubscribedJobs(group);
     }
 }

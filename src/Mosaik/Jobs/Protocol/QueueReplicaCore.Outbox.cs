@@ -14,7 +14,7 @@ internal sealed partial class QueueReplicaCore
     {
         if (row.IsCancellation || IsDuplicate(row))
             return (JobReply.Ignored, 0);
-        if (_groups.Count == JobLimits.MaxConsumerGroups && admission.Groups.Select(FindGroup).Contains(null))
+        if (_groups.Count >= JobLimits.MaxConsumerGroups && admission.Groups.Select(FindGroup).Contains(null))
             return (JobReply.TooManyGroups, 0);
         var (growth, exceedsQuota) = MeasureGrowth(row.BodyBytes, row.JobId, row.Details.Type, JobOrigin.Publisher, admission, precedingBytes);
         var isFull = Bytes + precedingBytes + growth > admission.MaxBytes;

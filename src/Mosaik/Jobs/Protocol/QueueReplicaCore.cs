@@ -75,6 +75,7 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
         var extension = command.Extension;
         if (extension is not null)
             FeatureLevel = 2;
+        _keepsUnsubscribedJobs = extension is { KeepsUnsubscribedJobs: true } || Unsubscribed is not null;
 
         // Register the sender and its consumer groups, and handle everything that has become due.
         var sender = RenewLease(command.Number.Session, command.WorkerHeartbeat, extension?.Subscriptions);
@@ -94,6 +95,9 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
             _processes.Remove(sender.Session); // the process has no workers and no running jobs
         foreach (var expiration in command.Expirations)
             ExpireLease(expiration, command.AdmissionSettings);
+
+        if (Unsubscribed is { Bytes: 0 } emptyGroup)
+            _groups.Remove(emptyGroup);
 
         // Assign jobs to workers. A job that an expired lease has interrupted goes only to the sender, which is known to be alive.
         foreach (var group in _groups)
@@ -128,7 +132,7 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
     {
         if (FindGroup(name) is not null)
             return true;
-        if (_groups.Count == JobLimits.MaxConsumerGroups)
+        if (_groups.Count >= JobLimits.MaxConsumerGroups)
             return false;
 
         // Jobs that are enqueued before any consumer group exists wait in a nameless placeholder, which the first group takes over.

@@ -98,6 +98,15 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
     public CommandExtension BuildExtension(Subscription[]? subscriptions) =>
         new(CurrentBuffer.Origin, CurrentBuffer.Requests.BuildBatch(static request => request.Details, default), BuildControls(), subscriptions);
 
+    /// <summary>Fails the requests of an unsent batch whose job types the queue would drop. The batch then has no-ops in their place.</summary>
+    public void RefuseUnsubscribed(Func<IEnumerable<string?>, bool> wouldDrop)
+    {
+        foreach (var request in GetBatch(CurrentBuffer.Requests).Where(request => wouldDrop([request.Details.Type])))
+            CurrentBuffer.CompleteRequest(request, JobReply.Unsubscribed);
+        foreach (var request in GetBatch(Controls).Where(request => wouldDrop(request.Control?.GetJobTypes() ?? [])))
+            request.TryComplete(JobReply.Unsubscribed, completedRequests);
+    }
+
     /// <summary>Handles the results of the batch: jobs, then operations, then controls. They are empty if the outcome is unknown.</summary>
     public void OnResults(ReadOnlyMemory<int> results, TimeSpan now)
     {
@@ -133,15 +142,14 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
         }
     }
 
+    private static IEnumerable<JobRequest> GetBatch(SessionCore<JobRequest> requests) =>
+        requests.BuildBatch<JobRequest?>(static request => request, noOp: null).OfType<JobRequest>();
+
     private long FillBatch(QueueReplicaCore replica)
     {
         var limit = CurrentBuffer.FillBatch(replica);
         if (CurrentBuffer.Origin == JobOrigin.OwnHandler)
-        {
-            _followUps = [.. CurrentBuffer.Requests.BuildBatch<JobRequest?>(static request => request, noOp: null).OfType<JobRequest>()
-                .SelectMany(static request => request.FollowUps ?? [], static (request, control) => (request, control))];
-        }
-
+            _followUps = [.. GetBatch(CurrentBuffer.Requests).SelectMany(static request => request.FollowUps ?? [], static (request, control) => (request, control))];
         return limit;
     }
 

@@ -96,9 +96,16 @@ internal sealed class ClientServer(GroupsContext context, NetworkJobs jobs) : IP
             // A member that has crashed may have proposed the command already.
             if (!isLocal && queue.Read(replica => replica.Sessions.FindReply(request.Number)) is null)
             {
-                if (request.RequiresLevelTwo() && await ActivateLevelTwoAsync(queue, cancellationToken).ConfigureAwait(false) is { } refusal)
+                if (request.RequiresLevelTwo() && await ActivateAsync(queue, JobLimits.ControlLevel, cancellationToken).ConfigureAwait(false) is { } refusal)
                     return refusal;
                 var command = request.ToCommand(admission, request.RequiresLevelTwo() || queue.IsLevelTwoActive);
+                if (command.Extension is { } extension && (queue.KeepsUnsubscribedJobs || queue.Read(replica => replica.WouldDropJobs(command, queue.QuorumUnixTimeMs))))
+                {
+                    if (await ActivateAsync(queue, JobLimits.UnsubscribedLevel, cancellationToken).ConfigureAwait(false) is { } timeout)
+                        return timeout;
+                    command = command with { Extension = extension with { KeepsUnsubscribedJobs = true } };
+                }
+
                 var bytes = queue.Read(replica => command.Jobs.Select((job, i) => replica.GetRequiredBytes(job, request.Jobs[i].Job?.Details.Type)).Sum());
                 await queue.Group.Quota.AdmitAsync(bytes, command, admitted =>
                 {
@@ -124,17 +131,17 @@ internal sealed class ClientServer(GroupsContext context, NetworkJobs jobs) : IP
     }
 
     // A refusal fails only this batch. If the client retried the batch instead, the calls behind it would time out although they need no level.
-    private static async ValueTask<ClientReply?> ActivateLevelTwoAsync(JobDriver queue, CancellationToken cancellationToken)
+    private static async ValueTask<ClientReply?> ActivateAsync(JobDriver queue, int level, CancellationToken cancellationToken)
     {
         using var deadline = new Deadline(queue.Context.TimeProvider, ActivationTimeout, "Activating a feature level", cancellationToken: cancellationToken);
         try
         {
-            await queue.Group.ActivateFeatureLevelAsync(JobLimits.ControlLevel, deadline.Token).ConfigureAwait(false);
+            await queue.Group.ActivateFeatureLevelAsync(level, deadline.Token).ConfigureAwait(false);
             return null;
         }
         catch (OperationCanceledException) when (deadline.IsExpired && IsServing(queue))
         {
-            return new(ClientStatus.UpgradePending, "the queue has not activated feature level 2 in time. Start all its voters, and upgrade all its members");
+            return new(ClientStatus.UpgradePending, $"the queue has not activated feature level {level} in time. Start all its voters, and upgrade all its members");
         }
     }
 

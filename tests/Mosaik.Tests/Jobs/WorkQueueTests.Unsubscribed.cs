@@ -1,0 +1,115 @@
+using Mosaik.Groups;
+using Mosaik.Jobs;
+
+namespace Mosaik.Tests.Jobs;
+
+// Jobs of a type to which no consumer group subscribes.
+public sealed partial class WorkQueueTests
+{
+    private static readonly WorkerOptions MailWorker = new() { ConsumerGroup = "mails", Types = ["mail"] };
+    private static readonly JobOptions MailJob = new() { Type = "mail" }, InvoiceJob = new() { Type = "invoice", Key = "customer" };
+
+    [Theory]
+    [InlineData("member"), InlineData("new member"), InlineData("client"), InlineData("outbox")]
+    public void A_job_without_a_subscriber_waits_for_the_first_subscriber(string sender) => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(3);
+        var table = _nodes.ConvertAll(static node => node.Collections.Table<int, int>("orders"))[0];
+        var mails = Collect(queues[1], MailWorker);
+        await PassAsync(10);
+        await queues[0].EnqueueAsync("first", MailJob);
+        AssertLevel(3, queues[0]); // a rollback to 0.3 is still possible
+        var queue = queues[0];
+        if (sender is "new member" or "client")
+        {
+            var node = await _world.StartAsync("jobs", new() { Replicas = 3 });
+            queue = node.Jobs.WorkQueue<string>("jobs", new() { Role = sender == "client" ? GroupRole.Client : GroupRole.Learner });
+        }
+
+        string[] values = [.. Enumerable.Range(0, 20).Select(static i => $"{i}")];
+        if (sender == "outbox")
+            await table.TransactAsync(t => Array.ForEach(values, value => t.Enqueue(queue, value, InvoiceJob)));
+        else
+            await Task.WhenAll(values.Select(value => queue.EnqueueAsync(value, InvoiceJob).AsTask()));
+        await queue.EnqueueAsync("second", MailJob with { Key = InvoiceJob.Key });
+        await PassAsync(5);
+        Assert.Equal(["first", "second"], mails.Select(static job => job.Value));
+        Assert.Contains("such as invoice", Assert.Single(_nodes[2].Local.Findings.GetFindings(), static item => item.Code == "jobs-unsubscribed").Cause, StringComparison.Ordinal);
+
+        var invoices = Collect(queues[2], new() { ConsumerGroup = "billing", Types = ["invoice"], Concurrency = 4 });
+        await PassAsync(5);
+        Assert.Equal(values, invoices.Select(static job => job.Value));
+        Assert.Equal(["mails", "billing"], queues[2].GetStatistics().ConsumerGroups.Select(static group => group.Name));
+        Assert.DoesNotContain(_nodes[2].Local.Findings.GetFindings(), static item => item.Code is "jobs-unsubscribed" or "jobs-dropped");
+    });
+
+    [Fact]
+    public void A_job_that_ends_an_expired_subscription_is_kept() => _world.Run(async () =>
+    {
+        var queue = (await OpenAsync(1))[0];
+        using var stop = new CancellationTokenSource();
+        var newRelease = queue.ProcessAsync(static (_, _) => Task.CompletedTask, MailWorker with { Types = ["mail", "invoice"] }, stop.Token);
+        await PassAsync(5);
+        stop.Cancel();
+        await newRelease;
+        Collect(queue, MailWorker);
+        await PassAsync(600.5);
+        Assert.Contains("invoice", queue.Driver.Read(static replica => replica.Groups[0].Policy.Subscription.Types));
+
+        await queue.EnqueueAsync("late", InvoiceJob with { Id = "late" });
+
+        Assert.True(await queue.GetStatusAsync("late") is { State: JobState.Delayed, ConsumerGroup: "mosaik.unsubscribed" });
+    });
+
+    [Fact]
+    public void Jobs_without_a_subscriber_leave_room_for_other_types_and_can_be_removed() => _world.Run(async () =>
+    {
+        var queue = (await OpenAsync(1, new() { MaxBytes = 16_384 }))[0];
+        var mails = Collect(queue, MailWorker);
+        await PassAsync(5);
+        await queue.SetScheduleAsync("tick", "*/10 * * * * *", "tick");
+        await PassAsync(10);
+        Assert.True(await queue.RemoveScheduleAsync("tick"));
+        Assert.Equal("tick", queue.GetValue(Assert.Single(queue.GetJobs(JobState.Delayed).Jobs)));
+
+        var error = await Assert.ThrowsAsync<WorkQueueFullException>(async () =>
+        {
+            for (var i = 0; i < 200; i++)
+                await queue.EnqueueAsync("invoice", InvoiceJob);
+        });
+        await queue.EnqueueAsync("mail", MailJob);
+        await PassAsync(1);
+
+        Assert.Contains("mosaik.unsubscribed", error.Message, StringComparison.Ordinal);
+        Assert.Single(mails);
+        Assert.True(await queue.RemoveConsumerGroupAsync("mosaik.unsubscribed"));
+        Assert.Equal(0, queue.GetStatistics().ConsumerGroups.Sum(static group => group.Bytes));
+    });
+
+    [Fact]
+    public void A_job_without_a_subscriber_is_refused_while_the_queue_cannot_keep_it() => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(3);
+        await queues[0].When.RosterComplete();
+        var leader = queues.FindIndex(static queue => queue.When.IsLeader().IsMet);
+        var mails = Collect(queues[leader], MailWorker);
+        await PassAsync(5);
+        _world.Isolate(_nodes[leader]);
+        await PassAsync(60);
+
+        // After a recovery, the releases of the future voters are unknown.
+        Assert.Null(await _nodes[leader].Groups.Drivers.Single().RecoverAsync());
+        await PassAsync(20);
+        var calls = Array.ConvertAll([MailJob, InvoiceJob, MailJob, InvoiceJob], options => queues[leader].EnqueueAsync("job", options).AsTask());
+
+        foreach (var call in (Task[])[calls[1], calls[3]])
+        {
+            var error = await Assert.ThrowsAnyAsync<GroupOfflineException>(() => call);
+            Assert.Equal((OfflineReason.UpgradePending, OfflineOutcome.NotSubmitted), (error.Reason, error.Outcome));
+            Assert.Contains("deploy the subscriber first", error.Message, StringComparison.Ordinal);
+        }
+
+        await PassAsync(1);
+        Assert.Equal((2, 0L), (mails.Count, queues[leader].Driver.Read(static replica => replica.DroppedJobs.Count)));
+    });
+}
