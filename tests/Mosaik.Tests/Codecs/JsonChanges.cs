@@ -26,6 +26,20 @@ public static class JsonChanges
     [IntendedChange("Credit")]
     public sealed record Replaced(string Email, int Points);
 
+    /// <summary>Has the same schema as <see cref="JsonChanges.Customer"/>, including the name of the type.</summary>
+    public static class Late
+    {
+        public sealed record Customer(string Email, [FormerName("Credit")] int StoreCredit);
+    }
+
+    [IntendedChange("StoreCredit")]
+    public sealed record LateOnPurpose(string Email, [FormerName("Credit")] int StoreCredit);
+
+    [IntendedChange("Credit")]
+    public sealed record CreditRenamedOnPurpose(string Email, int StoreCredit);
+
+    public sealed record BothCredits(string Email, int Credit, int StoreCredit);
+
     public sealed record Person(string First, string Last);
 
     public sealed record RenamedPerson(string GivenName, string FamilyName);

@@ -104,6 +104,23 @@ public sealed class JsonCompatibilityTests : IDisposable
     }
 
     [Fact]
+    public void A_late_former_name_is_not_taken_for_a_rollback()
+    {
+        // The layout of Late.Customer, as release 0.4 has stored it. The renames follow the schemas of its history.
+        const string Frozen = "AQIAAAACBGpzb24CAAFVAQcAAAABBXZhbHVlAwAAAQAAAAoIQ3VzdG9tZXIAAgVFbWFpbAcAAgZDcmVkaXQGAAICBlN0cmluZwAABQAAAQAEAAACBUludDMyAAAFAAEBAA"
+            + "QAAAxqc29uLWhpc3RvcnkCAAFYgTADACAQxpyfAhpV4UjIDuWuQjFkdZBMoQL5iQOI/a22piBA4OX/W/e1vTDs51qOi41I5ORX24zqIBIbTqHXuPVgg2CBYX83zVIIC92vNr/aZlQnv9pmVA0FZW51bXMAAA==";
+        var stored = Record(Describe<Customer>(), Describe<CreditRenamed>());
+        foreach (var late in new[] { Describe<Late.Customer>(), LayoutRecord.Parse(Frozen) })
+        {
+            Assert.False(Assert.Single(JsonHistory.FindChanges(late, stored)).NeedsValue);
+            Assert.Empty(JsonHistory.FindChanges(late, Record(stored, Describe<Customer>())));
+        }
+
+        Assert.Empty(JsonHistory.FindChanges(Describe<Customer>(), stored));
+        Assert.Empty(JsonHistory.FindChanges(Describe<LateOnPurpose>(), stored));
+    }
+
+    [Fact]
     public void An_older_library_keeps_the_history_and_its_successor_is_not_a_new_release()
     {
         var stored = JsonHistory.RemoveFrom(Describe<NeedsCountry>()).Merge(Record(Describe<Customer>(), Describe<Taxed>()));

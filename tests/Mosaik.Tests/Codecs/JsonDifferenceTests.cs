@@ -43,6 +43,17 @@ public sealed class JsonDifferenceTests
         Check<OldOrder, DemandingOrder>(new(1), "OldOrder without Note", isUnreadable: true);
     }
 
+    [Fact]
+    public void A_command_with_a_nullable_zero_differs_from_one_without_the_property()
+    {
+        Check<Adjustment, OldOrder>(new(1), null);
+        Check<Adjustment, OldOrder>(new(1, Limit: 0), "Adjustment.Limit");
+        Check<Adjustment, OldOrder>(new(1, IsOpen: false), "Adjustment.IsOpen");
+        Check<Adjustment, OldOrder>(new(1, Size: NewSize.Small), "Adjustment.Size");
+        Check<Adjustment, OldOrder>(new(1, Fee: null), "Adjustment.Fee");
+        Check<Adjustment, OldOrder>(new(1) { Rate = 0 }, "Adjustment.Rate");
+    }
+
     [Theory]
     [InlineData(null, null), InlineData(0, "PagedQuery.Skip"), InlineData(7, "PagedQuery.Skip")]
     public void A_query_with_a_nullable_zero_differs_from_one_without_the_property(int? skip, string? name)
@@ -142,6 +153,12 @@ public sealed class JsonDifferenceTests
         public static int Computations { get; private set; }
 
         public int Count => ++Computations + (Limit / Step);
+    }
+
+    private sealed record Adjustment(int Amount, int? Limit = null, bool? IsOpen = null, NewSize? Size = null, int? Fee = 0)
+    {
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+        public decimal? Rate { get; init; }
     }
 
     private sealed record PagedQuery(int Amount, int? Skip = null);

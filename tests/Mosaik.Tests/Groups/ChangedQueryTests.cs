@@ -1,3 +1,5 @@
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Layouts;
@@ -29,6 +31,24 @@ public sealed class ChangedQueryTests : IDisposable
 
         Assert.Equal("5 USD from the new release", (await updated.QueryAsync(new("ann", "USD"), Consistency.Strong, new CallOptions())).Result);
         Assert.Equal("5 EUR from the old release", (await updated.QueryAsync(new("ann"), Consistency.Strong)).Result);
+    });
+
+    // Mosaik 0.3 announces no layout at all for such a group. A custom codec for the leader's queries has the same effect.
+    [Theory, InlineData(true, true), InlineData(false, true), InlineData(true, false), InlineData(false, false)]
+    public void The_queries_of_a_group_without_described_commands_are_checked_too(bool isJson, bool isAnnounced) => _world.Run(async () =>
+    {
+        var nodes = await _world.StartManyAsync(2);
+        var options = new GroupOptions { Safety = Safety.Majority(1), Format = isJson ? DatumFormat.Json() : DatumFormat.Postcard };
+        var hiddenCodec = isAnnounced ? null : new HiddenCodec(options.Format.GetCodec<OldBalance>());
+        var leader = nodes[0].Groups.Join(GroupWorld.Key, () => new Ticker<OldBalance>(hiddenCodec), options);
+        await leader.ExecuteAsync(default, new CallOptions());
+        var updated = nodes[1].Groups.Join(GroupWorld.Key, static () => new Ticker<NewBalance>(null), options with { Role = GroupRole.Learner });
+        await _world.DiscoverAsync(nodes);
+        await updated.When.Online();
+        await leader.ExecuteAsync(default);
+
+        Assert.Equal("2 USD from the new release", (await updated.QueryAsync(new("ann", "USD"), Consistency.Strong)).Result);
+        Assert.Equal($"2 EUR from the {(isAnnounced ? "old" : "new")} release", (await updated.QueryAsync(new("ann"), Consistency.Strong)).Result);
     });
 
     [Fact]
@@ -84,6 +104,30 @@ public sealed class ChangedQueryTests : IDisposable
     private sealed record NewBalance(string Account, string? Currency = null) : IBalance
     {
         public bool IsInDollars() => Currency == "USD";
+    }
+
+    private sealed class HiddenCodec(IDatumCodec<OldBalance> inner) : IDatumCodec<OldBalance>
+    {
+        public void Encode(OldBalance datum, IBufferWriter<byte> writer) => inner.Encode(datum, writer);
+
+        public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out OldBalance datum) => inner.TryDecode(payload, out datum);
+    }
+
+    [WireName("Ticker")]
+    private sealed class Ticker<TQuery>(IDatumCodec<TQuery>? queryCodec) : IStateMachine<Unit, TQuery, string>
+        where TQuery : IBalance
+    {
+        private readonly Ledger<TQuery> _ledger = new();
+
+        public UniqueId Signature => _ledger.Signature;
+
+        public IStateSync StateSync => _ledger.StateSync;
+
+        public IDatumCodec<TQuery>? QueryCodec => queryCodec;
+
+        public void Apply(Unit command, in ApplyContext context) => _ledger.Apply(1, context);
+
+        public string Query(TQuery query) => _ledger.Query(query);
     }
 
     [WireName("Ledger")]

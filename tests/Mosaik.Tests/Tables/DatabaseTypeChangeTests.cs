@@ -63,6 +63,20 @@ public sealed class DatabaseTypeChangeTests : IDisposable
         Assert.Contains("[FormerName(\"Credit\")]", finding.Fix, StringComparison.Ordinal);
     });
 
+    [Fact]
+    public void A_former_name_that_would_hide_the_values_under_the_new_name_is_refused() => _world.Run(async () =>
+    {
+        await StartAsync();
+        Assert.Equal(250, (await DeployAsync<Late.Customer>()).Rows.Find(1)?.Value.StoreCredit);
+        await (await DeployAsync<CreditRenamedOnPurpose>()).Rows.SetAsync(2, new("b", 7));
+        await DeployAsync<CreditRenamed>();
+        for (var attempt = 0; attempt < 2; attempt++)
+            await AssertRefusedAsync<Late.Customer>("already stored value.StoreCredit");
+
+        // The remedy reads the values under both names.
+        Assert.Equal([(250, 0), (0, 7)], (await DeployAsync<BothCredits>()).Rows.OrderBy(static row => row.Key).Select(static row => (row.Value.Credit, row.Value.StoreCredit)));
+    });
+
     [Theory, InlineData(false), InlineData(true)]
     public void A_replaced_property_is_refused_with_both_declarations(bool isUnique) => _world.Run(async () =>
     {

@@ -91,18 +91,18 @@ internal sealed class JsonLayout(bool recordsDefaults)
             return layout;
         var schema = SchemasWithDefaults.GetValue(type, static contract =>
             new JsonLayout(recordsDefaults: true).BuildSchema(contract, contract.Options.PropertyNameCaseInsensitive ? IgnoresCaseTag : MatchesCaseTag));
-        return new JsonHistory([schema], schema).AddTo(layout, maxBytes);
+        return new JsonHistory([schema], schema) { Renames = [.. type.GetRenames()] }.AddTo(layout, maxBytes);
     }
 
     /// <summary>
     /// Returns the layout of a group's commands, with a <see cref="JsonDefaultTable"/> and a <see cref="JsonHistory"/>. That history lists the
     /// schema without defaults, by which every version of this library recognizes a release.
     /// </summary>
-    public static Layout? CreateForCommands(JsonTypeInfo type, int maxBytes, bool distinguishesNull = false)
+    public static Layout? CreateForCommands(JsonTypeInfo type, int maxBytes)
     {
         var layout = Extend(keyLayout: null, type, maxBytes);
         return layout is not null && ExtractSchema(layout) is { } schema
-            ? new JsonHistory([schema], schema).AddTo(JsonDefaultTable.AddTo(layout, type, maxBytes, distinguishesNull), maxBytes)
+            ? new JsonHistory([schema], schema).AddTo(JsonDefaultTable.AddTo(layout, type, maxBytes), maxBytes)
             : layout;
     }
 

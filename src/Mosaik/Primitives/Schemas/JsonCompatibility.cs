@@ -50,6 +50,20 @@ internal sealed class JsonCompatibility
         return check._changes.Select(static change => change.Cause);
     }
 
+    /// <summary>Returns the properties that the writer stores under their new names, although the reader looks for them under their former names.</summary>
+    public static IEnumerable<JsonChange> FindLateFormerNames(JsonSchema reader, JsonSchema writer, IEnumerable<(string Name, string FormerName)> renames) =>
+        from lost in writer.Places
+        where lost is { Step: JsonStep.Property, IsIgnored: false } && reader.Lacks(lost, reader.IgnoresCase)
+        from rename in renames
+        where rename.Name == lost.Name && reader.Find($"{lost.Parent?.Path}.{rename.FormerName}") is { IsIntended: false }
+        select new JsonChange(
+            JsonChangeKind.Renamed, $"The other release has already stored {lost.Path} under that name, so the [FormerName] of this release would hide those values",
+            $"Remove the attribute, and read the older values through a second property with their name, {GetOverride(lost)}")
+        {
+            Present = lost,
+            IsOngoing = true,
+        };
+
     /// <summary>Returns the advice to accept a change of the property at or around a place.</summary>
     private static string GetOverride(JsonPlace place) => place switch
     {

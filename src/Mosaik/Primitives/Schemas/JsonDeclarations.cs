@@ -1,6 +1,7 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
 namespace Mosaik.Primitives;
@@ -27,6 +28,14 @@ internal static class JsonDeclarations
                 ? (string[])[existing.Name]
                 : [change.Property, ToJsonName(type, change.Property)])
             .Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal);
+
+    /// <summary>Returns the JSON name that each renamed property in a type's values would have without its attribute, and the name that it has.</summary>
+    public static IEnumerable<(string Name, string FormerName)> GetRenames(this JsonTypeInfo root) =>
+        from type in root.GetReachableContracts()
+        from property in type.Properties
+        where FindFormerName(property) is not null
+        let member = property.AttributeProvider as MemberInfo
+        select (member?.GetCustomAttribute<JsonPropertyNameAttribute>()?.Name ?? ToJsonName(type, member?.Name ?? property.Name), property.Name);
 
     /// <summary>Returns the contracts of a type, and of the types and subclasses that its values may contain.</summary>
     public static List<JsonTypeInfo> GetReachableContracts(this JsonTypeInfo root)

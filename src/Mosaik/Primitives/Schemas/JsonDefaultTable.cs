@@ -24,13 +24,10 @@ internal sealed class JsonDefaultTable(Layout layout)
     private readonly ILookup<ulong, byte[]?> _defaults =
         (layout.FindRole(RoleName) is { } role ? layout.Nodes[role.Type].Members : []).ToLookup(static entry => entry.Tag, static entry => entry.Default);
 
-    /// <summary>Adds the defaults other than null, 0 and false to a type's layout, unless the result would be too large.</summary>
-    /// <remarks>With <paramref name="distinguishesNull"/>, it also adds those of nullable value types, for which 0 and false differ from null.</remarks>
-    public static Layout AddTo(Layout layout, JsonTypeInfo type, int maxBytes, bool distinguishesNull = false)
+    /// <summary>Adds the defaults that <see cref="IsDefault"/> cannot assume to a type's layout, unless the result would be too large.</summary>
+    public static Layout AddTo(Layout layout, JsonTypeInfo type, int maxBytes)
     {
         var entries = Entries.GetValue(type, static root => [.. root.GetReachableContracts().SelectMany(FindEntries).DistinctBy(static entry => entry.Tag)]);
-        if (!distinguishesNull)
-            entries = Array.FindAll(entries, static entry => !IsZero(JsonElement.Parse(entry.Default)));
         if (entries.Length == 0)
             return layout;
 
@@ -59,6 +56,11 @@ internal sealed class JsonDefaultTable(Layout layout)
     private static bool IsZero(JsonElement value) => value.ValueKind is JsonValueKind.Null or JsonValueKind.False
         || (value.ValueKind == JsonValueKind.Number && !value.GetRawText().AsSpan().ContainsAnyExcept("0."));
 
+    // A class can be written as a number too, if it has a converter.
+    private static bool HasBothNullAndZero(JsonPropertyInfo property) =>
+        (!property.PropertyType.IsValueType || Nullable.GetUnderlyingType(property.PropertyType) is not null)
+        && property.PropertyType != typeof(string) && property.GetValueContract() is null or { Kind: JsonTypeInfoKind.None };
+
     private static ulong GetTag(string owner, string property) => XxHash64.HashToUInt64(Encoding.UTF8.GetBytes($"{owner}.{property}"));
 
     private static IEnumerable<LayoutMember> FindEntries(JsonTypeInfo type)
@@ -68,7 +70,8 @@ internal sealed class JsonDefaultTable(Layout layout)
         var defaults = new JsonDefaults(type);
         foreach (var property in type.Properties.Where(type.IsDeserialized))
         {
-            if (defaults.FindValue(property) is not { } json || (IsZero(JsonElement.Parse(json)) && Nullable.GetUnderlyingType(property.PropertyType) is null))
+            var json = defaults.FindValue(property) ?? "null";
+            if (IsZero(JsonElement.Parse(json)) && !HasBothNullAndZero(property))
                 continue;
             var tag = GetTag(LayoutBuilder.GetTypeName(type.Type), property.Name);
             yield return new(FormattableString.Invariant($"{tag:x}"), LayoutMember.NoType, tag) { Default = Encoding.UTF8.GetBytes(json) };

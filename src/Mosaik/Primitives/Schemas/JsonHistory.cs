@@ -15,12 +15,18 @@ namespace Mosaik.Primitives;
 internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current)
 {
     private const string RoleName = "json-history";
-    private const int MaxSchemas = 64, MaxUncompressedBytes = 512 * 1024;
+    private const int MaxSchemas = 64, MaxRenames = 4096, MaxUncompressedBytes = 512 * 1024;
     private const int ReservedBytes = 4096; // leaves room for the enum members that later releases merge into the layout
 
     public ImmutableArray<Layout> Schemas => schemas;
 
     public Layout Current => current;
+
+    /// <summary>
+    /// The properties to which the current release gives a <see cref="FormerNameAttribute"/>. Its schema cannot show them, because it equals
+    /// the schema before the rename.
+    /// </summary>
+    public ImmutableArray<(string Name, string FormerName)> Renames { get; init; } = [];
 
     /// <summary>Returns a layout's history, or null if the layout describes no JSON.</summary>
     public static JsonHistory? Read(Layout? layout)
@@ -47,7 +53,7 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
 
     /// <summary>Returns what the release with the layout <paramref name="local"/> would misread in data with the layout <paramref name="stored"/>.</summary>
     public static List<JsonChange> FindChanges(Layout? local, Layout? stored) =>
-        Read(local) is { } release && Read(stored) is { } history ? history.FindChanges(release.Current) : [];
+        Read(local) is { } release && Read(stored) is { } history ? history.FindChanges(release) : [];
 
     /// <summary>
     /// Like <see cref="FindChanges(Layout?, Layout?)"/>, but for a log of commands. A member finds an affected command when it applies the log,
@@ -83,14 +89,15 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
     }
 
     /// <summary>Compares a release with every schema. The release that has recorded the history has no changes, whatever preceded it.</summary>
-    public List<JsonChange> FindChanges(Layout schema)
+    public List<JsonChange> FindChanges(JsonHistory release)
     {
+        var schema = release.Current;
         if (schema.Equals(current))
             return [];
         var (reader, writers) = (JsonSchema.FromLayout(schema), schemas.Select(JsonSchema.FromLayout).ToArray());
         var (isRollback, hasUnknownPast) = (schemas.Contains(schema), !schemas.All(JsonLayout.HasDefaults));
         var running = writers[schemas.IndexOf(current)];
-        List<JsonChange> changes = [];
+        List<JsonChange> changes = [.. JsonCompatibility.FindLateFormerNames(reader, running, release.Renames)];
         foreach (var i in Enumerable.Range(0, schemas.Length).Reverse().OrderByDescending(i => schemas[i].Equals(current)))
         {
             var isRunning = schemas[i].Equals(current);
@@ -146,7 +153,10 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
                 decoded[i] = schema;
             }
 
-            return new([.. decoded.Distinct()], decoded[position]);
+            List<(string, string)> renames = [];
+            while (renames.Count < MaxRenames && reader.TryReadString(out var name) && reader.TryReadString(out var formerName))
+                renames.Add((name, formerName));
+            return new([.. decoded.Distinct()], decoded[position]) { Renames = [.. renames] };
         }
         finally
         {
@@ -162,6 +172,12 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
         writer.WriteCount(kept.Length);
         foreach (var schema in kept)
             writer.WriteBytes(schema.Encoded.Span);
+        foreach (var (name, formerName) in Renames)
+        {
+            writer.WriteString(name);
+            writer.WriteString(formerName);
+        }
+
         var bytes = writer.ToArrayAndDispose();
         var compressed = new byte[Math.Min(maxBytes, BrotliEncoder.GetMaxCompressedLength(bytes.Length))];
         return bytes.Length <= MaxUncompressedBytes && BrotliEncoder.TryCompress(bytes, compressed, out var length, quality: 4, window: 17) ? compressed[..length] : null;

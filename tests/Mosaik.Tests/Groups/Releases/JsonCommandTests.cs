@@ -73,13 +73,15 @@ public sealed class JsonCommandTests : IDisposable
         await AssertPendingAsync(group.ExecuteAsync(new NewCommand.Refund(5), Retries).AsTask(), "the subclass Refund");
     });
 
-    [Fact]
-    public void A_value_that_a_member_would_skip_is_refused() => _stored.Run(async () =>
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_value_that_a_member_would_skip_is_refused(bool isEarlierLibrary) => _stored.Run(async () =>
     {
-        await StartAsync();
+        await StartAsync(isEarlierLibrary: isEarlierLibrary);
+        _earlierLibraries.Remove(_hosts[0]);
         var group = (await DeployAsync<NewCommand>(_hosts[0]))[0];
         await group.ExecuteAsync(new NewCommand.Deposit(1), Retries);
         await AssertPendingAsync(group.ExecuteAsync(new NewCommand.Deposit(1, Factor: 2)).AsTask(), "does not know Deposit.Factor");
+        await AssertPendingAsync(group.ExecuteAsync(new NewCommand.Deposit(1) { Limit = 0 }).AsTask(), "does not know Deposit.Limit");
         await AssertBalancesAsync(101, group);
     });
 
@@ -325,6 +327,8 @@ public sealed class JsonCommandTests : IDisposable
         public sealed record Deposit(int Amount, int Factor = 1) : NewCommand
         {
             public TimeSpan Delay { get; init; } = TimeSpan.FromMinutes(5);
+
+            public int? Limit { get; init; }
         }
 
         public sealed record Refund(int Amount) : NewCommand;

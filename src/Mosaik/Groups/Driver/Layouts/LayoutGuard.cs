@@ -116,7 +116,8 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
     {
         if (extension?.Layouts is not { } claim)
         {
-            Members.Remove(peer.Id);
+            // Only a Rust node sends no extension. It has no layouts in any release.
+            Members.Set(new(peer.Id, peer.Version.Start) { MayHaveOtherQueries = extension is not null && localLayouts.MayHaveOtherQueries(memberLayouts: null) });
             return true;
         }
 
@@ -137,6 +138,7 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
                 QueryConflict = localLayouts.FindQueryConflict(claim),
                 PostcardQueries = localLayouts.FindUnknownQueryParts(claim),
                 JsonQueries = localLayouts.FindJsonQueryDifference(claim),
+                MayHaveOtherQueries = localLayouts.MayHaveOtherQueries(claim),
             });
             return true;
         }

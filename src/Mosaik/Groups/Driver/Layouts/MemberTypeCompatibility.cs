@@ -24,7 +24,7 @@ internal sealed class MemberTypeCompatibility
     public void Set(Member member)
     {
         var others = Array.FindAll(_members, other => other.Peer != member.Peer);
-        _members = member is { Postcard: null, Json: null, QueryConflict: null, PostcardQueries: null, JsonQueries: null, HasOtherFields: false }
+        _members = member is { Postcard: null, Json: null, QueryConflict: null, PostcardQueries: null, JsonQueries: null, HasOtherFields: false, MayHaveOtherQueries: false }
             ? others
             : [.. others, member];
     }
@@ -76,8 +76,11 @@ internal sealed class MemberTypeCompatibility
     public string? FindQueryConflict(PeerId leader) => Find(leader)?.QueryConflict;
 
     /// <summary>Returns the part of an encoded query that the leader's release does not know, or null.</summary>
-    public string? FindUnknownQueryPart(PeerId leader, ReadOnlySpan<byte> query) =>
-        Find(leader) is { } member ? member.PostcardQueries?.FindUnknownPart(query) ?? member.JsonQueries?.FindUnknownPart(query)?.Name : null;
+    public string? FindUnknownQueryPart(PeerId leader, ReadOnlySpan<byte> query) => Find(leader) switch
+    {
+        { MayHaveOtherQueries: true } => "how to announce its query type",
+        var member => member?.PostcardQueries?.FindUnknownPart(query) ?? member?.JsonQueries?.FindUnknownPart(query)?.Name,
+    };
 
     /// <summary>What one member has announced in its last handshake.</summary>
     /// <param name="peer">The member.</param>
@@ -108,6 +111,9 @@ internal sealed class MemberTypeCompatibility
 
         /// <summary>The difference from the member's JSON queries, or null if the schemas are equal or unknown.</summary>
         public JsonDifference? JsonQueries { get; init; }
+
+        /// <inheritdoc cref="Protocol.Layouts.GroupLayouts.MayHaveOtherQueries"/>
+        public bool MayHaveOtherQueries { get; init; }
 
         public bool IsConnected { get; set; } = true;
 

@@ -43,33 +43,24 @@ internal sealed record GroupLayouts(Layout Data)
 
     private PostcardConverter? PostcardQueries { get; init; }
 
+    /// <summary>Whether another release can lack a part of a query, because its type contains a record, an enum or a union.</summary>
+    private bool HasCompositeQueries => (Query ?? JsonLayout.ExtractSchema(JsonQuery))?.Nodes.Any(static node => node.IsTagged || node is { Kind: NodeKind.Record, Members: not [] }) == true;
+
     /// <summary>
-    /// Returns the layouts of a state machine's types, or null if the command type is <see cref="Unit"/> or uses a custom codec or
-    /// converter.
+    /// Returns the layouts of a state machine's types. Commands that are <see cref="Unit"/>, or that use a custom codec or converter, have a
+    /// layout without roles. Returns null if the queries need no check either.
     /// </summary>
     public static GroupLayouts? Create<TCommand, TQuery, TResult>(IDatumCodec<TCommand> commands, IDatumCodec<TQuery> queries, IDatumCodec<TResult> results)
     {
-        var jsonQuery = queries is RoundTripVerifyingCodec<TQuery> { Inner: JsonDatumCodec<TQuery> jsonQueries }
-            ? JsonLayout.CreateForCommands(jsonQueries.ReadContract, MaxBytes, distinguishesNull: true)
-            : null;
-        if (commands is RoundTripVerifyingCodec<TCommand> { Inner: JsonDatumCodec<TCommand> json })
-            return CreateForJson(json.ReadContract, jsonQuery);
-        if (typeof(TCommand) == typeof(Unit) || commands is not PostcardDatumCodec<TCommand> postcard)
-            return null;
-        var builder = new LayoutBuilder();
-        var data = builder.Build([(CommandRole, LayoutUse.Value, postcard.Converter)]);
-        var commandType = data.Nodes[data.Roles[0].Type];
-        if (commandType.Kind == NodeKind.Opaque)
-            return null; // a custom converter hides the structure of the command type
-        return new GroupLayouts(data)
+        var described = DescribeCommands(commands);
+        var layouts = (described ?? new(Layout.Create())) with
         {
-            Converters = builder.Converters,
-            PostcardCommands = postcard.Converter,
             PostcardQueries = (queries as PostcardDatumCodec<TQuery>)?.Converter,
-            JsonQuery = jsonQuery,
+            JsonQuery = queries is RoundTripVerifyingCodec<TQuery> { Inner: JsonDatumCodec<TQuery> json } ? JsonLayout.CreateForCommands(json.ReadContract, MaxBytes) : null,
             Query = GetLayout(queries),
             Result = GetLayout(results),
         };
+        return described is not null || layouts.HasCompositeQueries ? layouts : null;
     }
 
     /// <summary>Returns a hash that is equal on members that can read each other's commands, queries and results completely.</summary>
@@ -124,10 +115,24 @@ internal sealed record GroupLayouts(Layout Data)
             ? new(schema, other, new JsonDefaultTable(JsonQuery))
             : null;
 
-    private static GroupLayouts? CreateForJson(JsonTypeInfo contract, Layout? query) => JsonLayout.CreateForCommands(contract, MaxBytes) is { } layout
+    /// <summary>Whether a .NET member may lack a part of the queries, and has not announced their type. Mosaik 0.3 announces it only beside the commands' type.</summary>
+    public bool MayHaveOtherQueries(LayoutClaim? memberLayouts) => memberLayouts is null or { Query: null, JsonQuerySchema: null } && HasCompositeQueries;
+
+    private static GroupLayouts? DescribeCommands<TCommand>(IDatumCodec<TCommand> commands)
+    {
+        if (commands is RoundTripVerifyingCodec<TCommand> { Inner: JsonDatumCodec<TCommand> json })
+            return CreateForJson(json.ReadContract);
+        if (typeof(TCommand) == typeof(Unit) || commands is not PostcardDatumCodec<TCommand> postcard)
+            return null;
+        var builder = new LayoutBuilder();
+        var data = builder.Build([(CommandRole, LayoutUse.Value, postcard.Converter)]);
+        var hasCustomConverter = data.Nodes[data.Roles[0].Type].Kind == NodeKind.Opaque;
+        return hasCustomConverter ? null : new(data) { Converters = builder.Converters, PostcardCommands = postcard.Converter };
+    }
+
+    private static GroupLayouts? CreateForJson(JsonTypeInfo contract) => JsonLayout.CreateForCommands(contract, MaxBytes) is { } layout
         ? new(layout)
         {
-            JsonQuery = query,
             JsonCommands = JsonLayout.ExtractSchema(layout),
             RejectsUnknownSubclasses = !contract.GetReachableContracts().Exists(static type => type.PolymorphismOptions is { IgnoreUnrecognizedTypeDiscriminators: true }),
         }

@@ -21,7 +21,7 @@ internal static class ReleaseCheck
     /// <inheritdoc cref="FindChanges(CatalogTable, DatabaseState)"/>
     public static List<JsonChange> FindChanges(Layout? local, Layout? stored, IEnumerable<IndexDefinition> uniqueIndexes)
     {
-        if (JsonHistory.Read(local)?.Current is not { } schema || JsonHistory.Read(stored) is not { } history || schema.Equals(history.Current))
+        if (JsonHistory.Read(local) is not { Current: var schema } declared || JsonHistory.Read(stored) is not { } history || schema.Equals(history.Current))
             return [];
         var (release, running) = (JsonSchema.FromLayout(schema), JsonSchema.FromLayout(history.Current));
         var orphans = uniqueIndexes.Where(index => CountConstantMembers(index, release) > CountConstantMembers(index, running)).Select(index => new JsonChange(
@@ -31,7 +31,7 @@ internal static class ReleaseCheck
         {
             IsOngoing = true,
         });
-        return [.. orphans, .. history.FindChanges(schema)];
+        return [.. orphans, .. history.FindChanges(declared)];
     }
 
     /// <summary>Searches a table's rows for the effects of a release's changes. Returns why the release is refused, or null.</summary>
