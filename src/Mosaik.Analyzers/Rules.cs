@@ -42,7 +42,7 @@ internal static class Rules
         "MOSAIK011", "A stored type must be read as it was written", "{0} {1}");
 
     public static DiagnosticDescriptor DateTimeKey { get; } = Create(
-        "MOSAIK012", "A key must not contain a DateTime", "{0} is not a reliable key, because keys are compared by their bytes, and equal DateTime values of different kinds have different bytes. Use DateOnly or DateTimeOffset.");
+        "MOSAIK012", "A key must not contain a DateTime", "{0} is a slow key, because equal DateTime values of different kinds have different bytes, which each write must look for. Use DateOnly or DateTimeOffset.");
 
     public static DiagnosticDescriptor LostUpdate { get; } = Create(
         "MOSAIK013", "A value must be read and written back in one transaction", "{0} writes back a value that was read outside a transaction or lock, so it overwrites any concurrent change (a lost update). {1}.");

@@ -52,7 +52,7 @@ internal sealed class StoredTypeCheck(OperationAnalysisContext context, SourceIn
         if (!TryEnter(type))
             return;
         if (type.SpecialType is SpecialType.System_Decimal or SpecialType.System_Double or SpecialType.System_Single)
-            Report(type, "is not a reliable key, because keys are compared by their bytes, and equal numbers can have different bytes. Use an integer, such as a number of cents.");
+            Report(type, "is not a suitable key, because equal numbers can have different bytes, which makes writes slow or impossible. Use an integer, such as a number of cents.");
         foreach (var part in GetParts(type))
             CheckKey(part);
     }

@@ -117,7 +117,7 @@ public sealed class PostcardSerializer
         converter ??= TryCreateEnumConverter<T>();
 
         // Under Native AOT a tuple has no shape, so it needs BoxedTupleConverter, which supports only built-in element types and enums.
-        converter ??= BoxedTupleConverter<T>.IsNeeded && _customConverters.Count == 0 ? new BoxedTupleConverter<T>() : GetConverter(ShapeOf<T>());
+        converter ??= BoxedTupleConverter<T>.IsNeeded ? new BoxedTupleConverter<T>(_customConverters) : GetConverter(ShapeOf<T>());
         LastConverterCache<T>.Entry = new CacheEntry<T>(this, converter);
         return converter;
     }

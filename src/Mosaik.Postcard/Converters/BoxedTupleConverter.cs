@@ -21,10 +21,10 @@ internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
     [DynamicDependency(DynamicallyAccessedMemberTypes.PublicFields, typeof(ValueTuple<,,,,,>))]
     [DynamicDependency(DynamicallyAccessedMemberTypes.PublicFields, typeof(ValueTuple<,,,,,,>))]
     [UnconditionalSuppressMessage("Trimming", "IL2090", Justification = "The dependencies keep the fields.")]
-    public BoxedTupleConverter() => _items =
+    public BoxedTupleConverter(IReadOnlyDictionary<Type, PostcardConverter> customConverters) => _items =
     [
-        .. typeof(T).GenericTypeArguments.Select(static (type, i) =>
-            typeof(T).GetField(FormattableString.Invariant($"Item{i + 1}")) is { } field && FindConverter(type) is { } converter
+        .. typeof(T).GenericTypeArguments.Select((type, i) =>
+            typeof(T).GetField(FormattableString.Invariant($"Item{i + 1}")) is { } field && (customConverters.GetValueOrDefault(type) ?? FindConverter(type)) is { } converter
                 ? (field, converter)
                 : throw new NotSupportedException("Without dynamic code, a tuple can have only built-in types and enums. "
                     + $"Replace {typeof(T).GetDisplayName()} with a record that has [GenerateShape].")),

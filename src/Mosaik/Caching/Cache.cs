@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using Mosaik.Caching.Driver;
 using Mosaik.Caching.Protocol;
 using Mosaik.Codecs.Protocol;
+using Mosaik.Collections.Protocol;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -35,7 +36,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     private readonly NetworkCollections _collections;
     private readonly CacheDriver _driver;
     private readonly TimeSpan _defaultLifetime;
-    private readonly PostcardConverter<TKey> _keyConverter = CanonicalCodec<TKey>.Instance.Converter;
+    private readonly PostcardConverter<TKey> _keyConverter = KeyForms<TKey>.Instance?.Converter ?? CanonicalCodec<TKey>.Instance.Converter;
     private readonly ValueCodec<TValue> _valueCodec;
     private int _disposed;
 
@@ -303,7 +304,8 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     {
         ValidateKeyAndState(key);
         var maxBytes = Math.Min(CacheSettings.MaxKeyBytes, _driver.MaxEntryBytes);
-        return Encode(key, key, CanonicalCodec<TKey>.Instance, static (codec, k, max) => codec.Encode(k, max), maxBytes);
+        var bytes = Encode(key, key, CanonicalCodec<TKey>.Instance, static (codec, k, max) => codec.Encode(k, max), maxBytes);
+        return KeyForms<TKey>.Instance?.Normalize(bytes) ?? bytes;
     }
 
     private byte[] EncodeValue(TKey key, byte[] keyBytes, TValue value) =>

@@ -33,7 +33,7 @@ public sealed partial class NetworkCollections
     /// var page = await pages.GetOrAddAsync("about", RenderAsync);
     /// </code>
     /// </example>
-    /// <typeparam name="TKey">The type of the keys. Two keys are equal if their serialized bytes are equal.</typeparam>
+    /// <typeparam name="TKey">The type of the keys. Two keys are equal if their serialized members are equal.</typeparam>
     /// <typeparam name="TValue">The type of the values.</typeparam>
     /// <param name="name">The name of the cache.</param>
     /// <param name="options">The options, or null for the defaults.</param>
@@ -52,7 +52,6 @@ public sealed partial class NetworkCollections
         options ??= new CacheOptions();
         options.Validate();
         ValidateKeyType<TKey>(nameof(TKey));
-        WarnOfDateTimeKey<TKey>(StoreId.From(name));
         var valueCodec = CreateValueCodec<TValue>(StoreId.From(name), options.Format);
         var channel = GetCacheChannel(name, GetTypeNames([typeof(TKey), typeof(TValue)], valueCodec.Format));
         lock (_lock)

@@ -30,13 +30,16 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     //    with a "codec" pass it to "encode", so that the caller needs no closure.
     // 2. Reserve memory quota for the command.
     // 3. Wait for a running migration, which fills this collection with the items of an older collection.
+    //    If the types need a CommandCheck, also wait for the current state, and check the command.
     // 4. Commit the command in the collection's Raft group. The command's log index is the collection's new revision.
     private readonly CollectionHandleContext _handle;
+    private readonly CheckedWrites? _checkedWrites;
     private int _disposed;
 
     private protected CollectionReader(CollectionHandleContext handle)
     {
         _handle = handle;
+        _checkedWrites = handle.CreateCheck is { } createCheck ? new(this, handle.Collections.Context.Scheduler, createCheck) : null;
         When = new CollectionWhen(Instance, handle.View);
     }
 
@@ -331,11 +334,31 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     }
 
     // "submit" is one of the group's ExecuteEncoded methods. Their first argument is the unencoded command; collections have none and pass [].
-    private ValueTask<T> SubmitAfterMigrationAsync<TArguments, T>(
+    private async ValueTask<T> SubmitLaterAsync<TArguments, T>(
         ReadOnlyMemory<byte> command, TArguments arguments, Func<byte[], ReadOnlyMemory<byte>, RetrySettings, CancellationToken, ValueTask<T>> submit,
-        RetrySettings retry, CancellationToken cancellationToken) =>
-        Instance.MigrationGate!.RunWhenOpenAsync( // the gate is set while migrating
-            arguments, () => submit([], command, retry, cancellationToken), retry.Timeout, cancellationToken);
+        RetrySettings retry, CancellationToken cancellationToken)
+    {
+        if (_checkedWrites is null)
+        {
+            return await Instance.MigrationGate!.RunWhenOpenAsync( // the gate is set while migrating
+                arguments, () => submit([], command, retry, cancellationToken), retry.Timeout, cancellationToken).ConfigureAwait(false);
+        }
+
+        try
+        {
+            return await _checkedWrites.RunAsync(command, SubmitPreparedAsync, cancellationToken).ConfigureAwait(false);
+        }
+        catch (CollectionOfflineException<Unit> error)
+        {
+            throw new CollectionOfflineException<TArguments>(StoreId, arguments, error.Reason, MissingVoters, error);
+        }
+
+        // A retry that repeats the command must repeat its prepared form.
+        ValueTask<T> SubmitPreparedAsync(byte[] prepared) => submit([], prepared, retry with
+        {
+            Rebuild = retry.Rebuild is { } rebuild ? () => Array.ConvertAll(rebuild(), next => next.Equals(command) ? prepared : next) : null,
+        }, cancellationToken);
+    }
 
     private ReadOnlyMemory<byte> Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments) =>
         EncodeAndValidate(static (args, encode) => encode(args), encode, arguments);
@@ -375,8 +398,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         try
         {
             var retry = WriteRetry with { Format = format };
-            var write = Instance.IsMigrating
-                ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, retry, cancellationToken)
+            var write = Instance.IsMigrating || _checkedWrites is not null
+                ? SubmitLaterAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, retry, cancellationToken)
                 : Instance.Group.ExecuteEncodedAsync([], command, retry, cancellationToken);
             var index = await write.ConfigureAwait(false);
             CallerWrites.OnWritten();
@@ -400,8 +423,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         try
         {
             var retry = WriteRetry with { Format = format, Rebuild = rebuild };
-            var write = Instance.IsMigrating
-                ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, retry, cancellationToken)
+            var write = Instance.IsMigrating || _checkedWrites is not null
+                ? SubmitLaterAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, retry, cancellationToken)
                 : Instance.Group.ExecuteEncodedWithReplyAsync([], command, retry, cancellationToken);
             var reply = await write.ConfigureAwait(false);
             CallerWrites.OnWritten();

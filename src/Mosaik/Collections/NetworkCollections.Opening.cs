@@ -26,7 +26,7 @@ public sealed partial class NetworkCollections
     /// Console.WriteLine(prices["ETH"]);
     /// </code>
     /// </example>
-    /// <typeparam name="TKey">The type of the keys. Two keys are equal if their serialized bytes are equal.</typeparam>
+    /// <typeparam name="TKey">The type of the keys. Two keys are equal if their serialized members are equal.</typeparam>
     /// <typeparam name="TValue">The type of the values.</typeparam>
     /// <param name="store">The name of the collection.</param>
     /// <param name="options">The options, or null for the defaults.</param>
@@ -63,7 +63,7 @@ public sealed partial class NetworkCollections
 
     /// <summary>Opens a replicated set for reading and writing.</summary>
     /// <typeparam name="T">
-    /// The type of the elements. Two elements are equal if their serialized bytes are equal.
+    /// The type of the elements. Two elements are equal if their serialized members are equal.
     /// </typeparam>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public Set<T> Set<T>(StoreId store, CollectionOptions? options = null)
@@ -125,7 +125,7 @@ public sealed partial class NetworkCollections
     /// <typeparam name="TPriority">
     /// The type of the priorities: integers, strings, times, ids, or records and lists of those.
     /// </typeparam>
-    /// <typeparam name="TKey">The type of the keys. Two keys are equal if their serialized bytes are equal.</typeparam>
+    /// <typeparam name="TKey">The type of the keys. Two keys are equal if their serialized members are equal.</typeparam>
     /// <typeparam name="TValue">The type of the values.</typeparam>
     /// <param name="store">The name of the collection.</param>
     /// <param name="capacity">
@@ -162,16 +162,15 @@ public sealed partial class NetworkCollections
     private Driver.CollectionHandleContext OpenMap<TKey, TValue>(StoreId store, CollectionOptions? options, bool isWriter)
     {
         ValidateKeyType<TKey>(nameof(TKey));
-        WarnOfDateTimeKey<TKey>(store);
         Type[] types = [typeof(TKey), typeof(TValue)];
         var (valueCodec, formats) = ChooseCodec(CollectionKind.Map, store, options, types, CreateValueCodec<TKey, TValue>);
+        MapCore CreateCore() => new(CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer);
         return Open(
-            CollectionKind.Map, store, options, isWriter,
-            createCore: () => new MapCore(CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer),
-            types, valueCodec, keyParts: [DescribeKeyType<TKey>("key")],
+            CollectionKind.Map, store, options, isWriter, CreateCore, types, valueCodec, keyParts: [DescribeKeyType<TKey>("key")],
             MigrationPlan.Create<KeyValuePair<TKey, TValue>>(
                 entry => MapCommands<TKey, TValue>.EncodeSet(entry, valueCodec), MapCommands<TKey, TValue>.EncodeClear),
-            reopen: adopted => OpenMap<TKey, TValue>(store, adopted, isWriter), formats: formats);
+            reopen: adopted => OpenMap<TKey, TValue>(store, adopted, isWriter), formats: formats,
+            createCheck: CommandCheck.CreateFactory(CreateCore, (uint)MapCore.Command.Remove, KeyForms<TKey>.Instance));
     }
 
     private Driver.CollectionHandleContext OpenVec<T>(StoreId store, CollectionOptions? options, bool isWriter)
@@ -189,12 +188,12 @@ public sealed partial class NetworkCollections
             options?.Format is null or { IsPostcard: true }, nameof(options.Format),
             "must not be set for a set: its elements are keys, which always use postcard. Use a map to store values in another format");
         ValidateKeyType<T>(nameof(T));
-        WarnOfDateTimeKey<T>(store);
+        static SetCore CreateCore() => new(CanonicalCodec<T>.Instance);
         return Open(
-            CollectionKind.Set, store, options, isWriter, static () => new SetCore(CanonicalCodec<T>.Instance),
-            types: [typeof(T)], valueCodec: null, keyParts: [DescribeKeyType<T>("element")],
+            CollectionKind.Set, store, options, isWriter, CreateCore, types: [typeof(T)], valueCodec: null, keyParts: [DescribeKeyType<T>("element")],
             MigrationPlan.Create<T>(SetCommands<T>.EncodeAdd, SetCommands<T>.EncodeClear) with { IgnoresDuplicates = true },
-            reopen: adopted => OpenSet<T>(store, adopted, isWriter));
+            reopen: adopted => OpenSet<T>(store, adopted, isWriter),
+            createCheck: CommandCheck.CreateFactory(CreateCore, (uint)SetCore.Command.Remove, KeyForms<T>.Instance));
     }
 
     private Driver.CollectionHandleContext OpenRegister<T>(CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter)
@@ -221,18 +220,17 @@ public sealed partial class NetworkCollections
         if (capacity == 0)
             Driver.CollectionsLog.ZeroCapacity(_logger, store);
         ValidateKeyType<TKey>(nameof(TKey));
-        WarnOfDateTimeKey<TKey>(store);
-        var priorityOrdering = CreatePriorityOrdering<TPriority, TKey>(store, options?.PriorityOrder ?? PriorityOrder.Unspecified);
+        var (priorityOrdering, priorityCheck) = CreatePriorityOrdering<TPriority>(options?.PriorityOrder ?? PriorityOrder.Unspecified);
         var kind = CollectionKind.PriorityQueue with { Capacity = capacity };
         Type[] types = [typeof(TPriority), typeof(TKey), typeof(TValue)];
         var (valueCodec, formats) = ChooseCodec(kind, store, options, types, CreateValueCodec<TKey, TValue>);
+        QueueCore CreateCore() => new(priorityOrdering, CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer, capacity);
         return Open(
-            kind, store, options, isWriter,
-            () => new QueueCore(priorityOrdering, CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer, capacity),
-            types, valueCodec, [DescribeKeyType<TPriority>("priority"), DescribeKeyType<TKey>("key")],
+            kind, store, options, isWriter, CreateCore, types, valueCodec, [DescribeKeyType<TPriority>("priority"), DescribeKeyType<TKey>("key")],
             MigrationPlan.Create<PriorityEntry<TPriority, TKey, TValue>>(
                 entry => QueueCommands<TPriority, TKey, TValue>.EncodeSet(entry, valueCodec), QueueCommands<TPriority, TKey, TValue>.EncodeClear),
-            reopen: adopted => OpenPriorityQueue<TPriority, TKey, TValue>(store, capacity, adopted, isWriter), formats: formats);
+            reopen: adopted => OpenPriorityQueue<TPriority, TKey, TValue>(store, capacity, adopted, isWriter), formats: formats,
+            createCheck: CommandCheck.CreateFactory(CreateCore, (uint)QueueCore.Command.Remove, KeyForms<TKey>.Instance, priorityCheck));
     }
 
     private static (string, LayoutUse, PostcardConverter) DescribeKeyType<T>(string role) => (role, LayoutUse.Key, CanonicalCodec<T>.Instance.Converter);
@@ -249,7 +247,6 @@ public sealed partial class NetworkCollections
     {
         var valueCodec = ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
         _context.Initializers.Run(valueCodec.JsonContract);
-        valueCodec.OnChange = _context.ValueChanges.Report;
         valueCodec.Cache = GetDecodedCache<T>();
         return valueCodec;
     }

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Mosaik.Codecs.Decoding;
 using Mosaik.Codecs.Protocol;
@@ -42,7 +41,6 @@ public sealed partial class NetworkCollections
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
     private readonly WireNameResolver _nameResolver;
-    private readonly ConcurrentDictionary<Type, bool> _checkedKeyTypes = [];
 
     internal NetworkCollections(ServiceRegistry services, NetworkStreams streams, ILogger logger)
     {
@@ -108,11 +106,12 @@ public sealed partial class NetworkCollections
     /// <param name="createMachine">Creates the state machine of a data type that has its own, such as a table.</param>
     /// <param name="reopen">Opens the same kind of reader with other options, so that a reader can adopt its writers' settings.</param>
     /// <param name="formats">Changes the format of the values; null if it is fixed.</param>
+    /// <param name="createCheck">Creates the check of the commands; null if the types need none.</param>
     private CollectionHandleContext Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types,
         ValueCodec? valueCodec, (string Role, LayoutUse Use, PostcardConverter Converter)[] keyParts, MigrationPlan migrationPlan,
         Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null, Func<CollectionOptions, CollectionHandleContext>? reopen = null,
-        CollectionFormatSwitch? formats = null)
+        CollectionFormatSwitch? formats = null, Func<CollectionState, CommandCheck>? createCheck = null)
     {
         // Resolve the options and the collection's identity.
         options ??= new CollectionOptions();
@@ -140,13 +139,14 @@ public sealed partial class NetworkCollections
         };
 
         // A migration fills this collection from an older one. It opens that collection, and a replicated value that records its progress.
+        migrationPlan = createCheck is null ? migrationPlan : migrationPlan.WithCheck(createCheck);
         var migrationHandles = options.Migration is { } declaredMigration
             ? OpenMigration(declaredMigration, store, idWithoutSafety, options, migrationPlan, mayLead)
             : null;
         try
         {
             var sharedInstance = Services.Open(definition, requestedGroupOptions, CreateInstance, AttachToExistingInstance);
-            return new CollectionHandleContext(this, sharedInstance, options, writerPreference);
+            return new CollectionHandleContext(this, sharedInstance, options, writerPreference) { CreateCheck = createCheck };
         }
         finally
         {
@@ -297,14 +297,7 @@ public sealed partial class NetworkCollections
             CollectionsLog.MutableKey(_logger, typeof(T).Name, mutableMember);
     }
 
-    /// <summary>Warns once for each key type. Tables need no warning, because they compare the instants of their keys.</summary>
-    private void WarnOfDateTimeKey<T>(StoreId store)
-    {
-        if (_checkedKeyTypes.TryAdd(typeof(T), true) && KeyRules.Contains<T>(typeof(DateTime)))
-            CollectionsLog.DateTimeKey(_logger, store, typeof(T).GetDisplayName());
-    }
-
-    private PriorityOrdering CreatePriorityOrdering<TPriority, TKey>(StoreId store, PriorityOrder order)
+    private static (PriorityOrdering Ordering, Func<CollectionState, Func<ReadOnlyMemory<byte>, string?>>? CreateCheck) CreatePriorityOrdering<TPriority>(PriorityOrder order)
     {
         RequireSerializable<TPriority>();
         var name = typeof(TPriority).Name;
@@ -316,23 +309,18 @@ public sealed partial class NetworkCollections
                 !KeyRules.HasCultureSensitiveComparer(typeof(TPriority)), nameof(PriorityOrder),
                 $"is ByComparer, but {name} compares strings using the current culture, which can differ between "
                     + "nodes. Use ByMembers");
-            return new ComparerPriorityOrdering<TPriority>();
+            return (new ComparerPriorityOrdering<TPriority>(), null);
         }
 
         try
         {
-            if (SortKeyEncoders.FindMisorderedMember<TPriority>() is { } member)
-                CollectionsLog.NullPriorityMisordered(_logger, store, member, typeof(TPriority).GetDisplayName());
+            // This call comes first, because the static initializer of the ordering would wrap the exception.
+            var createCheck = PriorityCheck<TPriority>.CreateFactory(obeysComparers: order == PriorityOrder.Unspecified);
+            return (PriorityOrdering<TPriority>.Instance, createCheck);
         }
         catch (NotSupportedException e)
         {
             throw new MosaikConfigurationException("TPriority", $"cannot be ordered: {e.Message.TrimEnd('.')}");
         }
-
-        if (order == PriorityOrder.Unspecified && KeyRules.FindComparableType<TPriority>() is { } priority)
-            CollectionsLog.PriorityComparerUnused(_logger, store, priority.Name);
-        if (order == PriorityOrder.Unspecified && KeyRules.FindComparableType<TKey>() is { } key)
-            CollectionsLog.KeyComparerUnused(_logger, store, key.Name);
-        return PriorityOrdering<TPriority>.Instance;
     }
 }

@@ -4,8 +4,8 @@ namespace Mosaik.Collections;
 public enum PriorityOrder
 {
     /// <summary>
-    /// The same as <see cref="ByMembers"/>, but logs a warning if a type implements <c>IComparable</c>, because that
-    /// implementation is ignored.
+    /// The same as <see cref="ByMembers"/>, but refuses a priority to which the application's own <c>IComparable</c>
+    /// gives another place.
     /// </summary>
     Unspecified = 0,
 

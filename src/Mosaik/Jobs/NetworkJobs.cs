@@ -47,7 +47,6 @@ public sealed class NetworkJobs
         var format = QueueType.Instance.ResolveFormat(options.Format, _services.Groups.Context.DefaultFormat);
         var payloadCodec = ValueCodec.Create<T>(format, StoreId.From(name));
         _services.Groups.Context.Initializers.Run(payloadCodec.JsonContract);
-        payloadCodec.OnChange = _services.Groups.Context.ValueChanges.Report;
 
         // A queue is identified by its name and its format. The binary format has no WireName, and uses the payload type's name instead.
         var identity = new QueueIdentity(name, payloadCodec.Format.WireName ?? _names.Resolve(typeof(T)));

@@ -125,11 +125,11 @@ public sealed partial class CorpusTests(ITestOutputHelper output)
     }
 
     [Theory, InlineData(false), InlineData(true)]
-    public void Pending_events_and_properties_that_show_ignored_members_are_not_part_of_a_value(bool isCustom)
+    public void Pending_events_are_refused_and_properties_that_show_ignored_members_are_not_part_of_a_value(bool isCustom)
     {
         var format = isCustom ? new PlainFormat() : DatumFormat.Json();
-        Assert.Empty(Copy(new Root<IEvent>().Raise(new Notice(1)), format).DomainEvents);
-        Assert.Empty(Copy(new Root<Notice>().Raise(new(1)), format).DomainEvents);
+        Assert.Empty(Copy(new Root<IEvent>(), format).DomainEvents);
+        Assert.Contains("Root.DomainEvents", Assert.Throws<InvalidDataException>(() => Copy(new Root<Notice>().Raise(new(1)), format)).Message, StringComparison.Ordinal);
         Assert.Equal(1, Copy(new Shipment { Id = 1, Line = Mug }, format).Id);
         Assert.False(Copy(new Login { Password = "p" }.Touch(), format).HasPassword);
     }

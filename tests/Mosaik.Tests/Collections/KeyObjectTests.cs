@@ -4,7 +4,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>Keys that the application can modify, and keys that are equal although their bytes differ.</summary>
+/// <summary>Keys that the application can modify.</summary>
 public sealed class KeyObjectTests : IDisposable
 {
     private readonly SimulatedWorld _world = Worlds.CreateAsShipped();
@@ -34,24 +34,6 @@ public sealed class KeyObjectTests : IDisposable
     public void Immutable_keys_are_decoded_only_once() => _world.Run(async () =>
         Assert.All(await FillAsync((await _world.StartAsync("shop", Safe)).Collections, "apple"), static read => Assert.Same(read(), read())));
 
-    [Fact]
-    public void A_key_type_with_a_DateTime_gets_one_warning() => _world.Run(async () =>
-    {
-        var collections = (await _world.StartAsync("shop", Safe)).Collections;
-        _ = collections.Map<DateOnly, DateTime>("days");
-        _ = collections.Set<DateTimeOffset>("instants");
-        _ = collections.Table<DateTime, int>("rows");
-        _ = collections.PriorityQueue<long, int, DateTime>("due");
-        Assert.DoesNotContain(_log.Lines, static line => line.Id == 5016);
-
-        _ = collections.Map<DateTime, int>("visits");
-        _ = collections.Map<DateTime, int>("visits");
-        _ = collections.Set<Shift>("shifts");
-        _ = collections.PriorityQueue<int, (int, DateTime), int>("queue");
-        _ = collections.Cache<(string, DateTime), int>("cache");
-        Assert.Equal(4, _log.Lines.Count(static line => line.Id == 5016));
-    });
-
     /// <summary>Writes a key to each kind of collection, and returns functions that read the key.</summary>
     private static async Task<Func<T>[]> FillAsync<T>(NetworkCollections collections, T key)
         where T : notnull
@@ -65,8 +47,6 @@ public sealed class KeyObjectTests : IDisposable
         await rows.SetAsync(key, 1);
         return [() => set.First(), () => map.Keys.First(), () => queue.Ascending().First().Key, () => table.First().Key, () => rows.First().Key];
     }
-
-    public sealed record Shift(string Worker, DateTime? Day);
 
     private sealed class Shop<T>(DatabaseSchema schema) : Database(schema)
         where T : notnull

@@ -73,7 +73,7 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
     public override Layout? CreateLayout((string, LayoutUse, PostcardConverter)[] keys) =>
         JsonLayout.ExtendWithHistory(base.CreateLayout(keys), codec.ReadContract, GroupLayouts.MaxBytes);
 
-    protected override void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTripVerifier.Verify(value, copy, codec.UnderlyingReadContract, OnChange);
+    protected override void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTripVerifier.Verify(value, copy, codec.UnderlyingReadContract);
 
     protected override byte[] Serialize(T value, int maxBytes) =>
         Limit(JsonEscapes.Minimize(codec.Encode(value, maxBytes, countsEscapesAsOneByte: true)), maxBytes);

@@ -23,8 +23,8 @@ internal sealed class PostcardValueCodec<T>(StoreId store) : ValueCodec<T>(Datum
     public override byte[] Encode(T value, int maxBytes)
     {
         var bytes = CanonicalCodec<T>.Instance.Encode(value, maxBytes);
-        if (NeedsSample && TryDecode(bytes, out var copy))
-            SampleChanges(value, copy);
+        if (MayHaveComparers && TryDecode(bytes, out var copy))
+            RoundTripVerifier.VerifyComparers(value, copy);
         return bytes;
     }
 

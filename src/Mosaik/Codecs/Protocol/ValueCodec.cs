@@ -21,9 +21,6 @@ internal abstract class ValueCodec(DatumFormat format, StoreId store)
     /// <summary>The cache of the collection's decoded keys, or null if each read decodes its own key.</summary>
     public DecodedValueCache? KeyCache { get; set; }
 
-    /// <summary>Receives the differences between a written value and its copy that do not fail the write.</summary>
-    public Action<ValueChange>? OnChange { get; set; }
-
     public abstract Type Type { get; }
 
     /// <summary>
@@ -65,9 +62,6 @@ internal abstract class ValueCodec(DatumFormat format, StoreId store)
 /// <summary>Encodes, decodes and compares the values of one collection or cache. The store id is for error messages.</summary>
 internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : ValueCodec(format, store)
 {
-    // Only JSON values are compared with their copies on every write. For other formats, that would cost more than the encoding.
-    private int _remainingSamples = 16;
-
     public sealed override Type Type => typeof(T);
 
     /// <summary>
@@ -75,7 +69,8 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// </summary>
     public virtual bool HasUniqueEncoding => false;
 
-    protected bool NeedsSample => _remainingSamples > 0 && OnChange is not null && !HasUniqueEncoding;
+    /// <summary>Whether a postcard value can contain a dictionary or a set, whose comparer its copy may lack.</summary>
+    public bool MayHaveComparers { get; } = format.IsPostcard && CollectionComparers.MayOccurIn(typeof(T));
 
     /// <summary>Encodes a value, and throws if the bytes cannot be decoded to the same value.</summary>
     public byte[] Encode(T value) => Encode(value, int.MaxValue);
@@ -91,22 +86,6 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
 
     /// <summary>Serializes a value only to detect a later modification. The result is not verified, so it must not be stored.</summary>
     public byte[] Capture(T value) => Serialize(value);
-
-    /// <summary>Reports how the first values of this codec differ from their decoded copies.</summary>
-    public void SampleChanges(T value, T copy)
-    {
-        if (!NeedsSample || OnChange is not { } onChange)
-            return;
-        _remainingSamples--; // a race only changes the number of samples
-        try
-        {
-            RoundTripVerifier.FindChanges(value, copy, onChange);
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            _remainingSamples = 0; // the search only serves a warning, so a type that cannot be inspected must not fail the write
-        }
-    }
 
     /// <summary>Returns the bytes, or throws if they cannot be decoded to the value.</summary>
     protected byte[] Verify(T value, byte[] bytes)
@@ -166,7 +145,7 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     protected virtual void VerifyRoundTrip(T value, T copy, byte[] bytes)
     {
         RoundTripVerifier.Verify(value, copy, bytes, Serialize);
-        SampleChanges(value, copy);
+        RoundTripVerifier.VerifyComparers(value, copy);
     }
 
     /// <summary>Unlike <see cref="Encode(T)"/>, does not verify the result.</summary>

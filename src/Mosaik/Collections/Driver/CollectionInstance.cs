@@ -193,4 +193,7 @@ internal readonly record struct CollectionHandleContext(
 
     /// <summary>The handle that closes this handle, as a database closes its tables. Null if the handle is disposed separately.</summary>
     public CollectionReader? Owner { get; init; }
+
+    /// <summary>Creates the check of the handle's commands against a state. It is null if the types need none.</summary>
+    public Func<CollectionState, CommandCheck>? CreateCheck { get; init; }
 }

@@ -51,11 +51,6 @@ internal static partial class CollectionsLog
         + "modifying a key hides its entry from them. Make the property init-only.")]
     public static partial void MutableKey(ILogger logger, string type, string member);
 
-    [LoggerMessage(5016, LogLevel.Warning,
-        "Collection {Store:N} has the key type {Type}. Keys are compared by their bytes, so equal DateTime values of different kinds, such as "
-        + "UtcNow.Date and a parsed date, are different keys. Use DateOnly or DateTimeOffset, or give all keys the same kind.")]
-    public static partial void DateTimeKey(ILogger logger, StoreId store, string type);
-
     [LoggerMessage(5007, LogLevel.Warning,
         "Collection {Store:N}: a network partition has healed, and the other side's history was kept. {Merged} "
         + "changes from this side are merged into it; {Contested} were discarded because they conflict with changes "
@@ -77,23 +72,6 @@ internal static partial class CollectionsLog
         "Collection {Store:N} was closed during a merge after a network partition. The remaining changes from this "
         + "side are lost unless another member of this side completes the merge.", EventName = "LeftWhileMerging")]
     public static partial void ClosedWhileMerging(ILogger logger, StoreId store);
-
-    [LoggerMessage(5011, LogLevel.Warning,
-        "Priority queue {Store:N} ignores the IComparable implementation of {Type} and orders priorities by their "
-        + "fields and properties. To use IComparable, set CollectionOptions.PriorityOrder to ByComparer on all "
-        + "nodes, which creates a separate collection. To keep the current order, set it to ByMembers.")]
-    public static partial void PriorityComparerUnused(ILogger logger, StoreId store, string type);
-
-    [LoggerMessage(5012, LogLevel.Warning,
-        "Priority queue {Store:N} ignores the IComparable implementation of the key type {Type}, so entries with "
-        + "equal priority are not ordered by key. Put the tie-breaker into the priority, or set "
-        + "CollectionOptions.PriorityOrder to ByMembers if you need none.")]
-    public static partial void KeyComparerUnused(ILogger logger, StoreId store, string type);
-
-    [LoggerMessage(5015, LogLevel.Warning,
-        "Priority queue {Store:N} orders an entry incorrectly if the member {Member} of its priority {Type} is null. Store a value such as "
-        + "MinValue instead of null, or migrate to a priority type in which that member is not nullable, or to a queue with PriorityOrder.ByComparer.")]
-    public static partial void NullPriorityMisordered(ILogger logger, StoreId store, string member, string type);
 
     [LoggerMessage(5013, LogLevel.Warning,
         "Priority queue {Store:N} has a capacity of 0 and drops every entry. Omit the capacity for an unbounded "

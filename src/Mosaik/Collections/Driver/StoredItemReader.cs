@@ -59,7 +59,7 @@ internal static class StoredItemReader
         return new Optional<T>(value);
     }
 
-    /// <summary>Finds an item by its key. Allocates only for long keys.</summary>
+    /// <summary>Finds an item by any form of its key. Allocates only for long keys, and for keys with several <see cref="KeyForms"/>.</summary>
     [SkipLocalsInit]
     public static bool TryFind<TKey>(Tree<StoredItem> items, TKey key, [MaybeNullWhen(false)] out StoredItem item)
     {
@@ -69,7 +69,7 @@ internal static class StoredItemReader
         try
         {
             CanonicalCodec<TKey>.Instance.Converter.Write(ref writer, in key);
-            return items.TryFind(new KeyProbe(writer.Written), out item);
+            return items.TryFind(new KeyProbe(writer.Written), out item) || (item = KeyForms<TKey>.Instance?.FindStored(items, writer.Written).FirstOrDefault()) is not null;
         }
         finally
         {

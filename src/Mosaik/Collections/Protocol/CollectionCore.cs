@@ -99,11 +99,26 @@ internal abstract partial class CollectionCore
         List<(int Start, Range Bytes)> values = [];
         var reader = new CommandReader(command.Span, validateOnly: true) { ValuePositions = values };
         Execute(ref reader);
+        return Replace(command, values, convert);
+    }
+
+    /// <summary>Returns a copy of a valid command in which each key is converted, and reports its priorities.</summary>
+    public byte[] ConvertKeys(ReadOnlyMemory<byte> command, Func<ReadOnlyMemory<byte>, byte[]> convert, Action<ReadOnlyMemory<byte>> onPriority)
+    {
+        List<(int Start, Range Bytes, bool IsPriority)> parts = [];
+        var reader = new CommandReader(command.Span, validateOnly: true) { KeyPositions = parts };
+        Execute(ref reader);
+        parts.FindAll(static part => part.IsPriority).ForEach(part => onPriority(command[part.Bytes]));
+        return Replace(command, parts.Where(static part => !part.IsPriority).Select(static part => (part.Start, part.Bytes)), convert);
+    }
+
+    private static byte[] Replace(ReadOnlyMemory<byte> command, IEnumerable<(int Start, Range Bytes)> parts, Func<ReadOnlyMemory<byte>, byte[]> convert)
+    {
         var writer = new PostcardWriter(new byte[command.Length]);
         try
         {
             var position = 0;
-            foreach (var (start, bytes) in values)
+            foreach (var (start, bytes) in parts)
             {
                 writer.WriteRaw(command.Span[position..start]);
                 writer.WriteBytes(convert(command[bytes]));

@@ -53,6 +53,9 @@ internal ref struct CommandReader
     /// <summary>Optionally collects the position of each value: where its length prefix starts, and where its bytes are.</summary>
     public List<(int Start, Range Bytes)>? ValuePositions { get; init; }
 
+    /// <summary>Like <see cref="ValuePositions"/>, but for keys and priorities.</summary>
+    public List<(int Start, Range Bytes, bool IsPriority)>? KeyPositions { get; init; }
+
     public readonly bool ShouldApply => !_validateOnly && IsValid;
 
     public readonly bool IsValid => _reader.Error == PostcardError.None;
@@ -85,8 +88,10 @@ internal ref struct CommandReader
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public ReadOnlySpan<byte> ReadKey(CanonicalCodec codec, bool mustDecode = false)
     {
+        var start = Position;
         if (!IsValid || !_reader.TryReadBytes(out var value))
             return default;
+        KeyPositions?.Add((start, (Position - value.Length)..Position, mustDecode));
         if (codec.IsKnownCanonical(value))
             return value;
         if (!codec.TryCanonicalize(value, out var canonical))

@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol;
 
@@ -79,7 +80,8 @@ internal ref struct CommandWriter : IDisposable
             if (!CanonicalCodec<T>.IsSimpleType)
             {
                 var copy = CanonicalCodec<T>.Instance.Decode(scratch.Written); // if a constructor rejects the value, fail here and not on every member
-                codec?.SampleChanges(value, copy);
+                if (codec is { MayHaveComparers: true })
+                    RoundTripVerifier.VerifyComparers(value, copy);
             }
 
             _writer.WriteBytes(scratch.Written);

@@ -43,12 +43,8 @@ internal static class KeyRules
     public static bool HasCultureSensitiveComparer(Type type) =>
         type == typeof(string) || (type.IsAssignableTo(typeof(ITuple)) && type.GenericTypeArguments.Any(HasCultureSensitiveComparer));
 
-    /// <summary>
-    /// Searches a type and the types of its serialized fields for an application-defined type that implements <c>IComparable</c>. Returns
-    /// null if there is none. A priority queue uses the result to warn that its default order ignores that comparison.
-    /// </summary>
-    public static Type? FindComparableType<T>() =>
-        IsSimpleBuiltIn(typeof(T)) ? null : FindComparableType(PostcardSerializer.ShapeOf<T>(), visitedTypes: []);
+    /// <summary>Whether the application has defined an order for a type.</summary>
+    public static bool HasOwnComparer<T>() => !IsBuiltIn(typeof(T)) && IsComparable<T>();
 
     // Built-in types are checked without their type shape (serialization metadata). Under Native AOT, shapes exist only for application types.
     private static bool NeedsNoShape<T>() => PostcardSerializer.CanEncodeWithoutShape<T>() || typeof(T).Namespace == typeof(Primitives.PeerId).Namespace;
@@ -68,18 +64,6 @@ internal static class KeyRules
 
     private static bool IsBuiltIn(Type type) =>
         type.IsEnum || type.Assembly == typeof(KeyRules).Assembly || $"{type.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
-
-    private static Type? FindComparableType(ITypeShape shape, HashSet<Type> visitedTypes)
-    {
-        var type = shape.Type;
-        if (!visitedTypes.Add(type) || IsSimpleBuiltIn(type))
-            return null;
-        if (!IsBuiltIn(type) && shape.Invoke(ComparableCheck.Instance) is true)
-            return type;
-        if (HasCustomConverter(shape))
-            return null;
-        return GetChildShapes(shape).Select(child => FindComparableType(child, visitedTypes)).FirstOrDefault(static t => t is not null);
-    }
 
     private static bool IsMutable(MemberInfo? member) => member switch
     {
@@ -124,12 +108,4 @@ internal static class KeyRules
         ISurrogateTypeShape s => [s.SurrogateType],
         _ => [],
     };
-
-    // Calls the generic IsComparable<T> for a type that is known only by its shape.
-    private sealed class ComparableCheck : ITypeShapeFunc
-    {
-        public static ComparableCheck Instance { get; } = new();
-
-        public object Invoke<T>(ITypeShape<T> typeShape, object? state = null) => IsComparable<T>();
-    }
 }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using System.Text;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -54,7 +55,12 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
     }.ToDictionary(static encoder => encoder.GetType().GetGenericArguments()[0]);
 
     private readonly HashSet<Type> _ancestorTypes = [];
-    private string? _nullableMember, _misorderedMember;
+
+    // Whether other data follows each Nullable<T> member. A null in such a member is encoded as no bytes, so that data would determine its
+    // order. The encoding must stay as it is, because stored logs and members with other library versions must evict the same entries.
+    private readonly List<StrongBox<bool>> _isNullableFollowed = [];
+    private Action<SortKeyPart>? _onPart;
+    private bool _reportsComparables, _hasComparables;
 
     /// <summary>Returns the encoding of a type.</summary>
     /// <exception cref="NotSupportedException">The type cannot be ordered consistently on all nodes.</exception>
@@ -62,18 +68,17 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
         ? (SortKeyEncoder<T>)simpleEncoder // the dictionary is keyed by T
         : new SortKeyEncoders().Create(PostcardSerializer.ShapeOf<T>());
 
-    /// <summary>Returns the name of a <see cref="Nullable{T}"/> member that other data follows, or null if the type has no such member.</summary>
-    /// <remarks>
-    /// A null in such a member is encoded as no bytes, so the following data determines its order. The encoding must stay as it is, because
-    /// stored logs and members with other library versions must evict and remove the same entries.
-    /// </remarks>
+    /// <summary>Returns the encoding of a type that also reports each part which it may misorder, or null if the type has no such parts.</summary>
+    /// <param name="onPart">Receives the parts of a value while it is written.</param>
+    /// <param name="reportsComparables">Whether the values of types with the application's own <c>IComparable</c> count as such parts.</param>
     /// <exception cref="NotSupportedException">The type cannot be ordered consistently on all nodes.</exception>
-    public static string? FindMisorderedMember<T>()
+    public static SortKeyEncoder<T>? CreateReporting<T>(Action<SortKeyPart> onPart, bool reportsComparables)
     {
-        var visitor = new SortKeyEncoders();
-        if (!SimpleEncoders.ContainsKey(typeof(T)))
-            visitor.Create(PostcardSerializer.ShapeOf<T>());
-        return visitor._misorderedMember;
+        if (SimpleEncoders.ContainsKey(typeof(T)))
+            return null;
+        var visitor = new SortKeyEncoders { _onPart = onPart, _reportsComparables = reportsComparables };
+        var encoder = visitor.Create(PostcardSerializer.ShapeOf<T>());
+        return visitor._hasComparables || visitor._isNullableFollowed.Exists(static isFollowed => isFollowed.Value) ? encoder : null;
     }
 
     public override object? VisitOptional<TOptional, TElement>(
@@ -113,7 +118,7 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
         if (isUnsortedSet)
             throw CreateUnsupportedException(typeof(TEnumerable), "the order of its elements is not defined");
         var (elementEncoder, enumerate) = (Create(enumerableShape.ElementType), enumerableShape.GetGetEnumerable());
-        _misorderedMember ??= _nullableMember; // the next element follows it
+        MarkNullablesAsFollowed(); // by the next element
         return new SortKeyEncoder<TEnumerable>((ref w, v) =>
         {
             foreach (var item in enumerate(v))
@@ -144,10 +149,11 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
     public override object? VisitProperty<TDeclaringType, TPropertyType>(
         IPropertyShape<TDeclaringType, TPropertyType> propertyShape, object? state = null)
     {
-        _misorderedMember ??= _nullableMember; // this property follows it
+        MarkNullablesAsFollowed(); // by this property
         var (encoder, getter) = (Create(propertyShape.PropertyType), propertyShape.GetGetter());
+        var (isFollowed, onPart) = (new StrongBox<bool>(), _onPart);
         if (Nullable.GetUnderlyingType(typeof(TPropertyType)) is not null)
-            _nullableMember = propertyShape.Name;
+            _isNullableFollowed.Add(isFollowed);
         return new SortKeyWriter<TDeclaringType>((ref w, owner) =>
         {
             var value = getter(ref owner);
@@ -155,6 +161,8 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
                 w.WriteByte(value is null ? NoneTag : SomeTag);
             if (value is not null)
                 encoder.Write(ref w, value);
+            else if (isFollowed.Value)
+                onPart?.Invoke(new(propertyShape.Name, w.Written.Length, w.Written.Length, Value: null, CompareTo: null));
         });
     }
 
@@ -196,11 +204,34 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
             throw CreateUnsupportedException(typeof(T), "floating-point numbers are not ordered the same way on all nodes");
         if (!_ancestorTypes.Add(typeof(T)))
             throw CreateUnsupportedException(typeof(T), "the type is recursive");
+
+        // The comparer of a type overrides those of its members.
+        var isReported = _reportsComparables && KeyRules.HasOwnComparer<T>();
+        _reportsComparables &= !isReported;
         var encoder = (SortKeyEncoder<T>)shape.Accept(this)!; // no Visit method returns null
         _ancestorTypes.Remove(typeof(T));
-        return encoder;
+        if (!isReported || _onPart is not { } onPart)
+            return encoder;
+        _reportsComparables = _hasComparables = true;
+        var name = typeof(T).GetDisplayName();
+        return new((ref w, v) =>
+        {
+            var start = w.Written.Length;
+            encoder.Write(ref w, v);
+            onPart(new(name, start, w.Written.Length, v, other => other is T typed ? Comparer<T>.Default.Compare(v, typed) : 0));
+        });
     }
+
+    private void MarkNullablesAsFollowed() => _isNullableFollowed.ForEach(static isFollowed => isFollowed.Value = true);
 }
+
+/// <summary>A part of a priority that its encoding may misorder: a null that other data follows, or a value that has its own comparer.</summary>
+/// <param name="Name">The name of the null member, or of the value's type.</param>
+/// <param name="Start">The part's first position in the encoding.</param>
+/// <param name="End">The position after the part.</param>
+/// <param name="Value">The value, or null.</param>
+/// <param name="CompareTo">Compares the value with another one. It is null for a null member.</param>
+internal sealed record SortKeyPart(string Name, int Start, int End, object? Value, Func<object?, int>? CompareTo);
 
 /// <summary>An order-preserving encoding: the bytes sort in the same order as the values.</summary>
 /// <param name="Write">Writes a value.</param>

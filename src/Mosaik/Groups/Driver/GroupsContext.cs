@@ -28,8 +28,6 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
 
     public InitializerCheck Initializers => LazyInitializer.EnsureInitialized(ref field, () => new InitializerCheck());
 
-    public ValueChangeLog ValueChanges => LazyInitializer.EnsureInitialized(ref field, () => new ValueChangeLog(Logger));
-
     /// <summary>The monotonic time that measures TTLs. The time follows <see cref="NodePolicy.ApplicationTime"/> if that clock is set.</summary>
     public TimeSpan ApplicationNow => Policy.ElapsedApplicationTime ?? Now;
 

@@ -30,15 +30,11 @@ internal sealed class MachineCodecs<TCommand, TQuery, TResult>
 
     public GroupLayouts? CreateLayouts() => GroupLayouts.Create(Command, Query, Result);
 
-    /// <summary>Runs the node's checks of the command type, and reports to the node how commands differ from their copies.</summary>
+    /// <summary>Runs the node's checks of the command type.</summary>
     public MachineCodecs<TCommand, TQuery, TResult> AttachTo(GroupsContext node)
     {
         if (Command is RoundTripVerifyingCodec<TCommand> codec)
-        {
             node.Initializers.Run((codec.Inner as JsonDatumCodec<TCommand>)?.UnderlyingReadContract);
-            codec.OnChange = node.ValueChanges.Report;
-        }
-
         return this;
     }
 }

@@ -20,6 +20,7 @@ internal sealed class ComparedMembers
     private const string IncludeFix = "Give the member a public setter, or make the serializer include or ignore it";
     private const string CollectionFix =
         $"Only the elements of a collection are serialized. Move the member to a type that contains the collection, {IgnoreFix}";
+    private const string EventFix = "To store the value without its events, add [JsonIgnore] to the property. To store the events, give the property another name";
     private const string PrivateFieldFix = $"Expose the field as a property, mark it with [JsonInclude], {IgnoreFix}";
     private const string PublicFieldFix = $"Set IncludeFields in the JSON options, mark the field with [JsonInclude], {IgnoreFix}";
 
@@ -44,7 +45,7 @@ internal sealed class ComparedMembers
 
         var eventLists = contract?.Properties.Where(property => property.Get is not null && !contract.IsDeserialized(property))
             .Select(static property => property.AttributeProvider).OfType<MemberInfo>() ?? allMembers.Where(IsPublic);
-        PendingEventLists = CreateMembers(eventLists.Where(static member => MemberStorage.IsPendingEventList(member) && !MemberStorage.HasIgnoreAttribute(member)), fix: "");
+        PendingEventLists = CreateMembers(eventLists.Where(static member => MemberStorage.IsPendingEventList(member) && !MemberStorage.HasIgnoreAttribute(member)), EventFix);
         var unexposedFields = FindUnexposedFields(allMembers, contract);
         PrivateFields = isFramework ? [] : CreateMembers(unexposedFields, PrivateFieldFix);
         (StoredMembers, ComputedProperties) = contract is null ? SelectByReflection(allMembers) : SelectByContract(allMembers, contract);
@@ -64,7 +65,7 @@ internal sealed class ComparedMembers
     /// <summary>The computed properties that may depend on private fields.</summary>
     public Member[] ComputedProperties { get; } = [];
 
-    /// <summary>The lists of domain events that are not stored because of their name, although no attribute excludes them.</summary>
+    /// <summary>The lists of domain events that are not restored because of their name. They must be empty, because no attribute excludes them.</summary>
     public Member[] PendingEventLists { get; } = [];
 
     private static IEnumerable<FieldInfo> FindUnexposedFields(MemberInfo[] allMembers, JsonTypeInfo? contract)

@@ -23,21 +23,15 @@ internal sealed class RoundTripVerifier
 
     private static readonly ConditionalWeakTable<object, ComparedMembers> MemberCache = [];
     private static readonly Loss ChangedValueLoss = new(Path: "", "would be read back with another value", Fix: null);
+    private static readonly Loss LostComparer = new(
+        Path: "", "would be read back without its comparer, which changes its lookups or its order",
+        "Make it a get-only property whose initializer sets the comparer, or normalize the keys and use the default comparer");
 
     private HashSet<object>? _visited;
-    private Action<ValueChange>? _onChange;
-    private (Type Type, string? Member) _place; // the innermost member that is being compared
 
     /// <summary>Throws if a value differs from its copy, which was deserialized from JSON with <paramref name="contract"/>.</summary>
-    /// <remarks><paramref name="onChange"/> receives the differences that are no reason to throw.</remarks>
     /// <exception cref="InvalidDataException">The copy differs.</exception>
-    public static void Verify<T>(T value, T copy, JsonTypeInfo? contract, Action<ValueChange>? onChange = null)
-    {
-        if (new RoundTripVerifier { _onChange = onChange, _place = (typeof(T), null) }.Compare(value, copy, contract, depth: 0) is not { } loss)
-            return;
-        var fix = loss.Fix ?? "Use another type, or add a converter for it";
-        throw new InvalidDataException($"{typeof(T).Name.Split('`')[0]}{loss.Path} {loss.Effect}. {fix}.");
-    }
+    public static void Verify<T>(T value, T copy, JsonTypeInfo? contract) => ThrowIfLost<T>(new RoundTripVerifier().Compare(value, copy, contract, depth: 0));
 
     /// <summary>
     /// Throws if a value differs from its copy, which was produced by a non-JSON serializer. It is unknown which members that serializer
@@ -53,9 +47,15 @@ internal sealed class RoundTripVerifier
             Verify(value, copy, contract: null);
     }
 
-    /// <summary>Reports the lost comparers and discarded events of a copy that a non-JSON serializer has produced. Refuses nothing.</summary>
-    public static void FindChanges<T>(T value, T copy, Action<ValueChange> onChange) =>
-        new RoundTripVerifier { _onChange = onChange, _place = (typeof(T), null) }.Compare(value, copy, contract: null, depth: 0);
+    /// <summary>Throws if a copy that a non-JSON serializer has produced lacks a comparer, which its bytes cannot show.</summary>
+    /// <exception cref="InvalidDataException">The copy lacks a comparer.</exception>
+    public static void VerifyComparers<T>(T value, T copy) => ThrowIfLost<T>(new RoundTripVerifier().FindLostComparer(value, copy, depth: 0));
+
+    private static void ThrowIfLost<T>(Loss? loss)
+    {
+        if (loss is not null)
+            throw new InvalidDataException($"{typeof(T).Name.Split('`')[0]}{loss.Path} {loss.Effect}. {loss.Fix ?? "Use another type, or add a converter for it"}.");
+    }
 
     private static bool HasItems(object? list) => list is ICollection collection ? collection.Count > 0 : list is IEnumerable items && items.Cast<object>().Any();
 
@@ -111,8 +111,8 @@ internal sealed class RoundTripVerifier
         var isJsonObject = contract is not null && contract.HasProperties();
         if (!isJsonObject && value is IEnumerable items and not string && copy is IEnumerable copies)
         {
-            if (_onChange is not null && CollectionComparers.IsLost(value, copy))
-                _onChange(new(_place.Type, _place.Member, IsLostComparer: true));
+            if (CollectionComparers.IsLost(value, copy))
+                return LostComparer;
             var itemLoss = CompareItems(items, copies, contract, depth);
             if (itemLoss is not null || value.GetType() != copyType)
                 return itemLoss;
@@ -124,6 +124,22 @@ internal sealed class RoundTripVerifier
             return DescribeTypeChange(value, copyType, contract);
         var copyContract = contract is null || contract.Type == copyType ? contract : contract.Options.FindContract(copyType);
         return CompareObjects(value, copy, copyContract, depth);
+    }
+
+    // Other differences do not count, because the serializer may omit members or reorder elements on purpose.
+    private Loss? FindLostComparer(object? value, object? copy, int depth)
+    {
+        if (value is null or IEnumerator or IQueryable || copy is null || depth > MaxDepthWithoutContract
+            || !CollectionComparers.MayOccurIn(value.GetType()) || !TryVisit(value, contract: null))
+            return null;
+        if (CollectionComparers.IsLost(value, copy))
+            return LostComparer;
+        IEnumerable<(string Path, object? Value, object? Copy)> parts = value is IEnumerable items && copy is IEnumerable copies
+            ? items.Cast<object?>().Zip(copies.Cast<object?>(), static (item, copied) => ("[]", item, copied))
+            : GetComparedMembers(copy.GetType(), contract: null).StoredMembers.Where(_ => copy.GetType().IsInstanceOfType(value))
+                .Select(member => ($".{member.Name}", member.Getter(value), member.Getter(copy)));
+        return parts.Select(part => FindLostComparer(part.Value, part.Copy, depth + 1) is { } loss ? loss with { Path = part.Path + loss.Path } : null)
+            .FirstOrDefault(static loss => loss is not null);
     }
 
     /// <summary>Whether it is harmless that exactly one of the two objects is null.</summary>
@@ -179,8 +195,8 @@ internal sealed class RoundTripVerifier
         var members = GetComparedMembers(copy.GetType(), contract);
         foreach (var events in members.PendingEventLists)
         {
-            if (_onChange is not null && HasItems(events.Getter(value)) && !HasItems(events.Getter(copy)))
-                _onChange(new(copy.GetType(), events.Name, IsLostComparer: false));
+            if (HasItems(events.Getter(value)) && !HasItems(events.Getter(copy)))
+                return new($".{events.Name}", "has events, but would be read back empty", events.Fix);
         }
 
         // An opaque type, such as BigInteger, is compared as a unit. Equals is trusted for formattable types, such as numbers and dates.
@@ -217,11 +233,7 @@ internal sealed class RoundTripVerifier
             var isOmitted = member.ShouldSerialize is { } shouldSerialize && !shouldSerialize(value, original);
             if (isOmitted)
                 continue;
-            var outerPlace = _place;
-            _place = (copy.GetType(), member.Name);
-            var loss = Compare(original, member.Getter(copy), member.Contract, depth + 1);
-            _place = outerPlace;
-            if (loss is null)
+            if (Compare(original, member.Getter(copy), member.Contract, depth + 1) is not { } loss)
                 continue;
 
             // Ignore the difference if a second call on the original differs too, for example because the getter reads the clock.

@@ -12,9 +12,6 @@ internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumC
 {
     public IDatumCodec<T> Inner => codec;
 
-    /// <summary>Receives the differences of a JSON value that do not reject it.</summary>
-    public Action<ValueChange>? OnChange { get; set; }
-
     public void Encode(T datum, IBufferWriter<byte> writer)
     {
         var bytes = EncodeToArray(datum, LimitedBuffer.GetLimit(writer));
@@ -22,13 +19,14 @@ internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumC
         {
             if (json.Decode(bytes, out var jsonCopy) is { } error)
                 throw new InvalidDataException($"Its JSON cannot be read back: {error.Message}", error);
-            RoundTripVerifier.Verify(datum, jsonCopy, json.UnderlyingReadContract, OnChange);
+            RoundTripVerifier.Verify(datum, jsonCopy, json.UnderlyingReadContract);
         }
         else
         {
             if (!codec.TryDecode(bytes, out var copy))
                 throw new InvalidDataException($"{codec.GetType().GetDisplayName()} cannot read back the bytes that it wrote.");
             RoundTripVerifier.Verify(datum, copy, bytes, value => EncodeToArray(value, int.MaxValue));
+            RoundTripVerifier.VerifyComparers(datum, copy);
         }
 
         writer.Write(bytes);

@@ -53,8 +53,8 @@ public sealed class TypedStateTests : IDisposable
         AssertRefused(new Observed(isSubscribed: true), "State._changed has lost its delegate", "the setter of State");
         AssertRefused(new Ordered(isDescending: true), "State.Prices has another comparer", "keys that need none");
         AssertRefused(new Hidden().Advance(), "State._next has another value", "[JsonInclude]");
-        AssertRefused(new Box<Dictionary<string, int>>(new(StringComparer.OrdinalIgnoreCase)), "State.Value has another comparer", "get-only property");
-        AssertRefused(new Box<SortedSet<string>>(new(StringComparer.Ordinal)), "State.Value has another comparer", "get-only property");
+        AssertRefused(new Box<Dictionary<string, int>>(new(StringComparer.OrdinalIgnoreCase)), "Box.Value would be read back without its comparer", "get-only property");
+        AssertRefused(new Box<SortedSet<string>>(new(StringComparer.Ordinal)), "Box.Value would be read back without its comparer", "get-only property");
         AssertRefused(new Box<IDictionary<int, int>>(new SortedDictionary<int, int>()), "instead of a SortedDictionary", "concrete type");
         AssertRefused(new Box<Stack<int>>([]), "State.Value is of type Stack", "Use a list");
         AssertRefused(new Box<PriorityQueue<int, int>>(new()), "State.Value is of type PriorityQueue", "sorted collection");

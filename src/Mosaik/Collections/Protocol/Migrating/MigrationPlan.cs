@@ -31,6 +31,16 @@ internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byt
         }
     }
 
+    /// <summary>Returns a plan whose commands have passed a check, as those of a handle do.</summary>
+    public MigrationPlan WithCheck(Func<CollectionState, CommandCheck> createCheck) => this with
+    {
+        EncodeItems = items =>
+        {
+            var check = createCheck(CollectionState.Empty);
+            return EncodeItems(items).Select(command => check.Prepare(command, out var prepared) is { } problem ? throw new InvalidOperationException($"{problem}.") : prepared);
+        },
+    };
+
     /// <summary>
     /// Hashes a collection's items, to detect changes. The log position is unsuitable for that, because a leader election also changes it.
     /// </summary>

@@ -25,15 +25,4 @@ internal static partial class LayoutsLog
         "Group {Group:N}: its history or the layout of a peer's types could not be written to the file 'group' in the data directory. " +
         "The group continues, and this node retries. If the error persists, check the disk.")]
     public static partial void NotRecorded(ILogger logger, Exception error, GroupId group);
-
-    [LoggerMessage(4277, LogLevel.Warning,
-        "{Member} has a comparer that is not stored, so the value is read back with the default comparer, and lookups or the order can differ. " +
-        "With JSON, make the collection a get-only property whose initializer sets the comparer. Otherwise normalize the keys, and store a " +
-        "collection with the default comparer. Either change stops this warning.")]
-    public static partial void ComparerLost(ILogger logger, string member);
-
-    [LoggerMessage(4278, LogLevel.Warning,
-        "{Member} has events that are not stored, so the list is read back empty. If that is intended, add [JsonIgnore] to the property, which " +
-        "stops this warning. To store the events, give the property another name.")]
-    public static partial void EventsDiscarded(ILogger logger, string member);
 }
