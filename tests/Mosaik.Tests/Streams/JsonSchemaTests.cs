@@ -1,7 +1,10 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
 using Mosaik.Diagnostics;
+using Mosaik.Functions;
+using Mosaik.Functions.Driver;
 using Mosaik.Primitives;
 using Mosaik.Streams;
 using Mosaik.Tests.Networking;
@@ -76,6 +79,28 @@ public sealed class JsonSchemaTests : IDisposable
         await producer.WriteAsync(new(new Circle(3)));
         Assert.Equal([new Box<Figure>(new Circle(3))], await _world.TakeAsync(consumer, 1));
     });
+
+    [Fact]
+    public void A_function_keeps_the_subclasses_that_only_their_shapes_declare() => _world.Run(async () =>
+    {
+        var (client, server) = (await _world.StartAsync(), await _world.StartAsync());
+        var grow = new FunctionDefinition<Box<Figure>, Figure>("grow") { Format = Json };
+        server.Functions.Serve(grow, static (box, _) => new Circle(((Circle)box.Inner).Radius + 1));
+        var caller = client.Functions.Caller(grow);
+        await _world.SyncAsync(client, server);
+        Assert.Equal(new Circle(4), await caller.CallAsync(new Box<Figure>(new Circle(3))));
+    });
+
+    [Fact]
+    public void No_subclass_is_stored_or_sent_as_its_base_class()
+    {
+        Action[] writes = [() => Store<Figure>(new Circle(3)), () => Store(new Box<Figure>(new Circle(3))), () => Store<List<Figure>>([new Circle(3)])];
+        Assert.All(writes, static write => Assert.Contains("[JsonDerivedType", Assert.Throws<InvalidDataException>(write).Message, StringComparison.Ordinal));
+        Assert.Throws<InvalidDataException>(static () => Store(new Box<Animal>(new Dog(4))));
+        Assert.Throws<DatumEncodingException>(static () => new BodyCodec<Box<Animal>>(Json).Encode(new(new Dog(4)), maxBytes: 1000));
+
+        static void Store<T>(T value) => ValueCodec.Create<T>(Json, "figures").Encode(value);
+    }
 
     [Fact]
     public void A_broadcast_refuses_a_renamed_property() => _world.Run(async () =>
@@ -154,6 +179,11 @@ public sealed class JsonSchemaTests : IDisposable
     public abstract record Figure;
 
     public sealed record Circle(int Radius) : Figure;
+
+    [DerivedTypeShape(typeof(Dog), Tag = 0)]
+    public record Animal;
+
+    public sealed record Dog(int Legs) : Animal;
 
     public static class Release1
     {

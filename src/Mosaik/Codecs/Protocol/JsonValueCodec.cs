@@ -95,8 +95,9 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
     protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes) => codec.Decode(bytes, out _) switch
     {
         NotSupportedException error when FindTypeWithoutConstructor(error) is { } failingType => new NotSupportedException(
-            $"{failingType.GetDisplayName()} has no constructor that the serializer can use. "
-            + "Add [JsonConstructor] to one constructor, which may be private.", error),
+            failingType.GetDisplayName() + (failingType.IsAbstract
+                ? " is abstract. Declare each subclass with [JsonDerivedType(typeof(X), \"x\")], or set Format to DatumFormat.Postcard to use [DerivedTypeShape]."
+                : " has no constructor that the serializer can use. Add [JsonConstructor] to one constructor, which may be private."), error),
         var error => error ?? new InvalidDataException("The JSON value is null."),
     };
 

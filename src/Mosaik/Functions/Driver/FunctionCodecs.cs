@@ -92,7 +92,7 @@ internal sealed class BodyCodec<T>(DatumFormat format)
     private readonly bool _isJson = format is JsonFormat;
     private readonly MessageCodec<T>? _codec = typeof(T) == typeof(ValueTuple)
         ? null
-        : new(format.IsPostcard || (format is JsonFormat && typeof(T).IsAssignableTo(typeof(IDatum<T>))) ? null : format.GetCodec<T>());
+        : new(format.IsPostcard || (format is JsonFormat && typeof(T).IsAssignableTo(typeof(IDatum<T>))) ? null : format.GetMessageCodec<T>());
 
     public Layout? Layout => _isJson && _codec?.Inner is JsonDatumCodec<T> json ? json.MessageLayout : _codec?.Layout;
 

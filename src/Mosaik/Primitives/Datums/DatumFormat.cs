@@ -95,6 +95,9 @@ public abstract class DatumFormat
     /// <exception cref="NotSupportedException">The format cannot serialize the type.</exception>
     public abstract IDatumCodec<T> GetCodec<T>();
 
+    /// <summary>Returns the codec for the messages of streams and functions, whose schemas are not stored.</summary>
+    internal virtual IDatumCodec<T> GetMessageCodec<T>() => GetCodec<T>();
+
     /// <summary>Returns <see cref="Name"/>.</summary>
     /// <returns>The name.</returns>
     public override string ToString() => Name;

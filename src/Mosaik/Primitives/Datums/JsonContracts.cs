@@ -83,13 +83,12 @@ internal static class JsonContracts
         return !isWrapped && (!isReadOnly || property.AssociatedParameter is not null);
     }
 
-    /// <summary>Returns the concrete types, among this type and those nested in it, that have no constructor that the serializer can use.</summary>
+    /// <summary>Returns the types, among this type and those nested in it, that have no constructor that the serializer can use.</summary>
     public static IEnumerable<Type> FindTypesWithoutConstructor(this JsonTypeInfo? type, HashSet<Type> visitedTypes)
     {
         if (type is null || !visitedTypes.Add(type.Type))
             return [];
-        var isConcreteObject = type.HasProperties() && !type.Type.IsAbstract && type.PolymorphismOptions is null;
-        if (isConcreteObject && type.CreateObject is null && type.ConstructorAttributeProvider is null)
+        if (type.HasProperties() && type is { PolymorphismOptions: null, CreateObject: null } && (type.Type.IsAbstract || type.ConstructorAttributeProvider is null))
             return [type.Type];
         var polymorphicCases = type.PolymorphismOptions?.DerivedTypes.Select(derived => type.Options.FindContract(derived.DerivedType)) ?? [];
         var propertyContracts = type.Properties.Where(type.IsDeserialized).Select(GetValueContract);

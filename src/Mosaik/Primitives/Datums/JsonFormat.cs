@@ -60,6 +60,13 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
         return new(new(original) { TypeInfoResolver = resolver });
     });
 
+    // Subclasses that only DerivedTypeShape declares would be written without their members. Other types keep their faster codec.
+    internal override IDatumCodec<T> GetMessageCodec<T>()
+    {
+        var codec = GetCodec<T>();
+        return codec is JsonDatumCodec<T> { IsDeserializable: false } ? new JsonFormat(WithShapedSubclasses().Options) { IsAdopted = IsAdopted }.GetCodec<T>() : codec;
+    }
+
     public override bool Equals(object? obj) => obj is JsonFormat other && ReferenceEquals(other.Options, options);
 
     public override int GetHashCode() => options.GetHashCode();

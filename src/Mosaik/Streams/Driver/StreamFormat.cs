@@ -32,24 +32,17 @@ internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Cod
         var otherFormat = format.IsPostcard ? DatumFormat.Json() : DatumFormat.Postcard;
         var usesNodeFormat = explicitFormat is null && format == nodeFormat;
         var mismatch = new FormatMismatch(DeriveWireId(stream, otherFormat), otherFormat.Name, format.Name, usesNodeFormat);
-        return new(DeriveWireId(stream, format), format.IsPostcard ? null : GetCodec(format), mismatch)
+        return new(DeriveWireId(stream, format), format.IsPostcard ? null : format.GetMessageCodec<T>(), mismatch)
         {
             OtherCodec = explicitFormat is null && !encodesItself ? new(() => TryGetCodec(format.IsPostcard ? JsonFormat.Adopted : otherFormat)) : null,
         };
-    }
-
-    // Subclasses that only DerivedTypeShape declares would be written without their members. Other types keep their faster codec.
-    private static IDatumCodec<T> GetCodec(DatumFormat format)
-    {
-        var codec = format.GetCodec<T>();
-        return format is JsonFormat json && codec is JsonDatumCodec<T> { IsDeserializable: false } ? json.WithShapedSubclasses().GetCodec<T>() : codec;
     }
 
     private static IDatumCodec<T>? TryGetCodec(DatumFormat format)
     {
         try
         {
-            return format.IsPostcard ? StreamContext.GetCodecOrDefault<T>(null) : GetCodec(format);
+            return format.IsPostcard ? StreamContext.GetCodecOrDefault<T>(null) : format.GetMessageCodec<T>();
         }
         catch (NotSupportedException)
         {
