@@ -76,6 +76,8 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// <inheritdoc/>
     public override bool CanPeek => true;
 
+    internal ConsumerDriver<T> Driver => _driver;
+
     /// <inheritdoc/>
     public override bool TryPeek([MaybeNullWhen(false)] out T item)
     {
@@ -87,7 +89,7 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// <inheritdoc/>
     public override bool TryRead([MaybeNullWhen(false)] out T item)
     {
-        _driver.MarkCallerOccasionally();
+        _driver.MarkCaller();
         return _driver.TryTake(out item);
     }
 
@@ -114,10 +116,8 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// <exception cref="InvalidOperationException">Another read is pending.</exception>
     public override ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken = default)
     {
-        var wait = WaitForMessageAsync(cancellationToken);
-        if (!wait.IsCompleted)
-            _driver.MarkCaller();
-        return wait;
+        _driver.MarkCaller();
+        return WaitForMessageAsync(cancellationToken);
     }
 
     /// <summary>Reads the next message, waiting until one is available.</summary>
@@ -129,10 +129,7 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled<T>(cancellationToken);
-        if (TryRead(out var item))
-            return new ValueTask<T>(item);
-        _driver.MarkCaller();
-        return WaitAndReadAsync(cancellationToken);
+        return TryRead(out var item) ? new ValueTask<T>(item) : WaitAndReadAsync(cancellationToken);
     }
 
     /// <summary>
@@ -150,7 +147,7 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
 
     /// <inheritdoc/>
     public override IAsyncEnumerable<T> ReadAllAsync(CancellationToken cancellationToken = default) =>
-        ReadingScope.Enumerate(scope => ReadInScopeAsync(scope, cancellationToken));
+        new ReadingLoop<T>(() => this, consumer => consumer.ReadUnmarkedAsync(cancellationToken));
 
     /// <summary>
     /// Yields messages until the consumer or its network is closed. The enumeration throws if it is cancelled or the
@@ -160,7 +157,7 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     /// <exception cref="ChannelClosedException">The node has failed, and no messages remain.</exception>
     public IAsyncEnumerator<T> GetAsyncEnumerator(CancellationToken cancellationToken = default) =>
-        ReadInScopeAsync(ReadingScope.Begin(), CancellationToken.None).GetAsyncEnumerator(cancellationToken);
+        ReadAllAsync(CancellationToken.None).GetAsyncEnumerator(cancellationToken);
 
     /// <summary>
     /// Evaluates <see cref="ConsumerOptions{T}.SubscribeIf"/>, <see cref="ConsumerOptions{T}.RankBy"/> and the ticket validators again for all
@@ -174,10 +171,8 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    internal async IAsyncEnumerable<T> ReadInScopeAsync(ReadingScope scope, [EnumeratorCancellation] CancellationToken cancellationToken)
+    internal async IAsyncEnumerable<T> ReadUnmarkedAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        if (_driver.Reader is { } reader)
-            scope.TakeOver(reader);
         while (await WaitForMessageAsync(cancellationToken).ConfigureAwait(false))
             while (_driver.TryTake(out var item))
                 yield return item;

@@ -236,14 +236,12 @@ public sealed partial class NetworkStreams
     /// </returns>
     /// <exception cref="ChannelClosedException">The node has failed.</exception>
     public IAsyncEnumerable<T> ReadAllAsync<T>(ConsumerOptions<T>? options = null, CancellationToken cancellationToken = default) =>
-        ReadingScope.Enumerate(scope => SubscribeAndReadAsync(scope, options, cancellationToken));
+        new ReadingLoop<T>(() => Consume(options), consumer => ReadAndCloseAsync(consumer, cancellationToken));
 
-    private async IAsyncEnumerable<T> SubscribeAndReadAsync<T>(
-        ReadingScope scope, ConsumerOptions<T>? options, [EnumeratorCancellation] CancellationToken cancellationToken)
+    private static async IAsyncEnumerable<T> ReadAndCloseAsync<T>(Consumer<T> consumer, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        var consumer = Consume(options);
         await using var closing = ((IAsyncDisposable)consumer).ConfigureAwait(false);
-        await foreach (var message in consumer.ReadInScopeAsync(scope, cancellationToken).ConfigureAwait(false))
+        await foreach (var message in consumer.ReadUnmarkedAsync(cancellationToken).ConfigureAwait(false))
             yield return message;
     }
 

@@ -95,7 +95,7 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
     /// <summary>
     /// Waits until the node of every currently subscribed consumer has acknowledged all messages queued before this
     /// call. It does not wait for later messages, or for consumers that disconnect. It also waits until each shared subscription
-    /// has finished those messages.
+    /// has finished those messages. A consumer with <see cref="QueueFullMode.DropOldest"/> is awaited only if the producer would be offline without such consumers.
     /// </summary>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
     /// <exception cref="MessagesLostException">A shared subscription has given up a message during this flush, or one that no flush has reported yet.</exception>

@@ -10,8 +10,8 @@ public enum QueueFullMode
     Wait = 0,
 
     /// <summary>
-    /// The consumer drops the oldest queued message to store the newest, and counts the drop. Producers are never
-    /// slowed down.
+    /// The consumer drops the oldest queued message to store the newest, and counts the drop. Writes never wait
+    /// for it: if its link is too slow, the producer drops the oldest messages for it too.
     /// </summary>
     DropOldest = 1,
 }

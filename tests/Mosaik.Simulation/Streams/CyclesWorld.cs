@@ -12,21 +12,25 @@ namespace Mosaik.Simulation.Streams;
 /// <remarks>
 /// CY-1: each message passes all its stages exactly once, or a write on a cycle that multiplies its messages fails with an error that names the streams.
 /// CY-2: no other write fails. CY-3: the archive receives every message of the first stream in order, also those that wait when the producers are
-/// disposed. CY-4: without a cycle, no write exceeds a buffer.
+/// disposed. CY-4: without a cycle, no write exceeds a buffer, except by the few trials for a consumer on the writer's node.
+/// It does not apply if loops hide their marks, because trials then pass on the pace of those loops.
 /// </remarks>
 internal sealed class CyclesWorld(ulong seed, RunOptions options) : NodeWorld(seed, options)
 {
-    private const int NodeCount = 4, OrderCount = 250, QueueSize = 4;
+    private const int NodeCount = 4, OrderCount = 250, QueueSize = 4, MaxTrialWrites = 100;
     private static readonly byte[] Padding = new byte[3000];
 
     private readonly List<Network> _nodes = [];
     private readonly List<Producer<Step>> _producers = [];
     private readonly HashSet<(int Order, int Hop)> _handled = [];
     private readonly Dictionary<int, int> _writtenCounts = [], _archivedCounts = []; // of the first stream, by node
+    private readonly HashSet<int> _nodesWithConsumers = [];
     private int _stageCount, _hopCount, _bufferSize;
-    private bool _isCycle, _multiplies, _hasFailedOnCycle;
+    private bool _isCycle, _multiplies, _hasFailedOnCycle, _hasHiddenMark;
 
     private SimulationRandom Random => field ??= RandomOf("plan");
+
+    private SimulationRandom Marks => field ??= RandomOf("marks");
 
     protected override string Describe() =>
         $"{_stageCount} stages, {_hopCount} hops, buffer {_bufferSize}, cycle: {_isCycle}, multiplies: {_multiplies}, {_handled.Count} steps handled. "
@@ -47,7 +51,9 @@ internal sealed class CyclesWorld(ulong seed, RunOptions options) : NodeWorld(se
             StartStage(stage);
         var importer = Random.Pick(0, 1, 2, 3);
         var first = Produce(importer, stage: 0);
-        var archive = _nodes[Random.Pick(0, 1, 2, 3)].Streams.Consume(GetName(stage: 0), new ConsumerOptions<Step> { QueueSize = QueueSize, IncludeOwnNode = true });
+        var archivist = Random.Pick(0, 1, 2, 3);
+        _nodesWithConsumers.Add(archivist);
+        var archive = _nodes[archivist].Streams.Consume(GetName(stage: 0), new ConsumerOptions<Step> { QueueSize = QueueSize, IncludeOwnNode = true });
         _ = Spawn("the archive", () => ArchiveAsync(archive));
         await DelayAsync(TimeSpan.FromSeconds(6));
 
@@ -82,6 +88,10 @@ internal sealed class CyclesWorld(ulong seed, RunOptions options) : NodeWorld(se
         var reading = new ConsumerOptions<Step> { QueueSize = QueueSize, IncludeOwnNode = true };
         foreach (var node in Enumerable.Range(firstNode, isShared ? Random.Pick(1, 2, 3) : 1).Select(static node => node % NodeCount))
         {
+            var hidesMark = !isShared && !_multiplies && Marks.OneIn(3); // only a marked write can fail
+            _hasHiddenMark |= hidesMark;
+            if (!isShared)
+                _nodesWithConsumers.Add(node);
             var producer = _isCycle || next > 0 ? Produce(node, next) : null;
             var sharing = new SharedSubscriptionOptions<Step>
             {
@@ -94,7 +104,8 @@ internal sealed class CyclesWorld(ulong seed, RunOptions options) : NodeWorld(se
                 ? _nodes[node].Streams.ProcessAsync<Step>(GetName(stage), (message, _) => HandleAsync(message.Value), sharing)
                 : Spawn("a loop", async () =>
                 {
-                    await foreach (var step in _nodes[node].Streams.Consume(GetName(stage), reading))
+                    var steps = _nodes[node].Streams.Consume(GetName(stage), reading);
+                    await foreach (var step in hidesMark ? steps.Where(static _ => true) : steps)
                         await HandleAsync(step);
                 });
 
@@ -117,7 +128,8 @@ internal sealed class CyclesWorld(ulong seed, RunOptions options) : NodeWorld(se
             await producer.WriteAsync(step);
             if (stage == 0)
                 _writtenCounts[node] = _writtenCounts.GetValueOrDefault(node) + 1;
-            if (!_isCycle && _nodes[node].Streams.GetConsumerLags(producer.StreamId).Any(lag => lag.BacklogCount > _bufferSize))
+            var limit = _bufferSize + (_nodesWithConsumers.Contains(node) ? MaxTrialWrites : 0);
+            if (!_isCycle && !_hasHiddenMark && _nodes[node].Streams.GetConsumerLags(producer.StreamId).Any(lag => lag.BacklogCount > limit))
                 Fail("CY-4", $"n{node} has exceeded the buffer of stage {stage} without a cycle");
         }
         catch (StreamCycleException error)

@@ -107,6 +107,41 @@ public sealed class BackpressureTests : IDisposable
     });
 
     [Theory]
+    [InlineData(LagPolicy.SlowProducer), InlineData(LagPolicy.Disconnect), InlineData(LagPolicy.Skip)]
+    public void A_consumer_that_drops_its_oldest_messages_slows_no_producer_and_stays_current_on_a_slow_link(LagPolicy policy) => Run(async () =>
+    {
+        var (source, slowNode) = (await StartAsync(), await StartAsync());
+        var slow = slowNode.Streams.Consume("lines", new ConsumerOptions<Line> { QueueSize = 1, QueueFullMode = QueueFullMode.DropOldest });
+        var reads = ReadAsync((await StartAsync()).Streams.Consume<Line>("lines"), Total);
+        var producer = await ProduceAsync(source, consumerCount: 2, new() { BufferSize = 16, Lagging = policy });
+        _world.Links.Set(StreamWorld.HostOf(source), StreamWorld.HostOf(slowNode), _world.Links.Default with { Bandwidth = 200_000 }); // 50 messages per second
+        var startedAt = Now;
+        for (var i = 0; i < Total; i += 10)
+        {
+            await WriteAsync(producer, 10, first: i);
+            await producer.FlushAsync();
+            await DelayAsync(0.01);
+        }
+
+        await reads;
+        Assert.InRange((Now - startedAt).TotalSeconds, 4, 8);
+        await DelayAsync(10); // the transport's own buffer drains too
+        Assert.Equal(Total - 1, (await slow.ReadAsync()).Number);
+        var channel = Assert.Single(producer.Consumers, channel => channel.ConsumerId == slowNode.Local.Id);
+        Assert.Equal((Total, true), (channel.Datums + channel.Dropped, channel.Dropped > Total / 2));
+    });
+
+    [Fact]
+    public void A_consumer_that_drops_its_oldest_messages_gets_a_whole_burst_on_a_fast_link() => Run(async () =>
+    {
+        var consumer = (await StartAsync()).Streams.Consume("lines", new ConsumerOptions<Line> { QueueSize = Total, QueueFullMode = QueueFullMode.DropOldest });
+        var producer = await ProduceAsync(await StartAsync(), consumerCount: 1);
+        await WriteAsync(producer, Total);
+        await producer.FlushAsync();
+        await ReadAsync(consumer, Total);
+    });
+
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public void Disposing_waits_while_the_consumer_reads_and_it_gets_what_its_node_has_acknowledged(bool stopsNode) => Run(async () =>
@@ -160,7 +195,7 @@ public sealed class BackpressureTests : IDisposable
     [Fact]
     public void Hints_are_found_behind_any_bytes_and_never_make_criteria_too_long()
     {
-        var hints = new ConsumerHints(IsObserver: true, NormalizesKeys: true, SchemaHash: 7, Sharing.KeyTests.LayoutOf<Guid>());
+        var hints = new ConsumerHints(IsObserver: true, NormalizesKeys: true, SchemaHash: 7, Sharing.KeyTests.LayoutOf<Guid>()) { DropsOldest = true };
         var extended = hints.AppendTo([1, 2, 3]);
         ReadOnlySpan<byte> rest = extended;
         Assert.Equal(hints, ConsumerHints.TakeFrom(ref rest));

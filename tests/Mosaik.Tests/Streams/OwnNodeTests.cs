@@ -100,8 +100,9 @@ public sealed class OwnNodeTests : IDisposable
         var consumer = node.Streams.Consume(Own<byte[]>() with { QueueSize = 1 });
         var sent = Enumerable.Range(0, 12).Select(i => Enumerable.Range(i, 100_003 * (1 + (i % 4))).Select(static b => (byte)(b % 251)).ToArray()).ToArray();
         var writes = sent.Select(datum => producer.WriteAsync(datum).AsTask()).ToArray();
-        await _world.DelayAsync(60);
+        await _world.DelayAsync(1); // afterwards, trials for a write cycle complete further writes
         Assert.InRange(writes.Count(static w => w.IsCompleted), 2, 8);
+        await _world.DelayAsync(60);
         var taken = await _world.TakeAsync(consumer, sent.Length);
         Assert.All(sent.Zip(taken), static pair => Assert.True(pair.First.AsSpan().SequenceEqual(pair.Second)));
     });

@@ -1,3 +1,4 @@
+using System.Threading.Channels;
 using Mosaik.Streams;
 using Mosaik.Streams.Protocol;
 using Mosaik.Testing;
@@ -13,7 +14,8 @@ public sealed class WriteCycleTests : IDisposable
     private static readonly ConsumerOptions<Hop> Reading = new() { QueueSize = 8, IncludeOwnNode = true };
     private readonly SimulatedWorld _world = new(1);
 
-    public static TheoryData<string> Readers { get; } = ["handler", "foreach", "ReadAllAsync", "Streams.ReadAllAsync", "ReadAsync", "TryRead", "ReadBatchAsync"];
+    public static TheoryData<string> Readers { get; } =
+        ["handler", "foreach", "ReadAllAsync", "Streams.ReadAllAsync", "ReadAsync", "TryRead", "ReadBatchAsync", "LINQ", "wrapper", "channel"];
 
     public void Dispose() => _world.Dispose();
 
@@ -41,6 +43,9 @@ public sealed class WriteCycleTests : IDisposable
     [InlineData("handler", "handler")]
     [InlineData("foreach", "handler")]
     [InlineData("foreach", "foreach")]
+    [InlineData("LINQ", "foreach")]
+    [InlineData("handler", "wrapper")]
+    [InlineData("channel", "LINQ")]
     public void Two_services_that_answer_each_other_finish_an_import(string first, string second) => Run(async () =>
     {
         var (shop, billing) = (await _world.StartAsync("shop"), await _world.StartAsync("shop"));
@@ -65,6 +70,7 @@ public sealed class WriteCycleTests : IDisposable
     [InlineData("handler", LagPolicy.SlowProducer)]
     [InlineData("foreach", LagPolicy.SlowProducer)]
     [InlineData("foreach", LagPolicy.Disconnect)]
+    [InlineData("TryRead", LagPolicy.SlowProducer)]
     public void A_cycle_that_keeps_growing_gets_an_error_that_names_it(string reader, LagPolicy policy) => Run(async () =>
     {
         var (shop, billing) = (await _world.StartAsync("shop"), await _world.StartAsync("shop"));
@@ -88,6 +94,112 @@ public sealed class WriteCycleTests : IDisposable
             {
                 errors.Add(error);
             }
+        }
+    });
+
+    [Theory, Slow]
+    [InlineData("LINQ", 1, 0.005)]
+    [InlineData("LINQ", 3, 0.001)]
+    [InlineData("channel", 1, 0)]
+    [InlineData("wrapper", 1, 0)]
+    public void A_loop_without_a_mark_keeps_its_pace_through_an_import_that_exceeds_the_default_reserve(string reader, int fanOut, double seconds) => Run(async () =>
+    {
+        const int orderCount = 80_000;
+        var node = await _world.StartAsync("shop");
+        var (producer, doneCount, startedAt) = (node.Streams.Produce<Hop>("orders"), 0, _world.Time.GetTimestamp());
+        var reads = ReadAsync(reader, node, "orders", async step =>
+        {
+            await DelayAsync(step.IsFollowUp ? 0 : seconds);
+            doneCount += step.IsFollowUp ? 1 : 0;
+            for (var i = 0; i < fanOut && !step.IsFollowUp; i++)
+                await producer.WriteAsync(step with { IsFollowUp = true });
+        }, new() { IncludeOwnNode = true });
+        for (var i = 0; i < orderCount; i++)
+            await producer.WriteAsync(new(i, IsFollowUp: false, Text[..100]));
+        await UntilAsync(() => doneCount == fanOut * orderCount, reads);
+        Assert.InRange(_world.Time.GetElapsedTime(startedAt).TotalSeconds, 0, (orderCount * seconds) + (300 * fanOut));
+    });
+
+    [Theory]
+    [InlineData("ReadAsync", 0), InlineData("ReadAsync", 60), InlineData("foreach", 0), InlineData("foreach", 60)]
+    public void A_method_that_has_read_before_the_loop_only_waits_while_that_loop_is_stalled(string firstRead, int startSeconds) => Run(async () =>
+    {
+        var node = await _world.StartAsync("shop");
+        var (producer, consumer, readCount) = (node.Streams.Produce("orders", Small), node.Streams.Consume("orders", Reading), 0);
+        await producer.WriteAsync(new(-1, IsFollowUp: false, Text));
+        if (firstRead == "ReadAsync")
+        {
+            await consumer.ReadAsync();
+        }
+        else
+        {
+            await using var messages = consumer.GetAsyncEnumerator();
+            await messages.MoveNextAsync();
+        }
+
+        var loop = LoopAsync();
+        await ImportAsync(producer);
+        await UntilAsync(() => readCount == Total, loop);
+
+        async Task LoopAsync()
+        {
+            await DelayAsync(startSeconds);
+            while (await consumer.WaitToReadAsync())
+                while (consumer.TryRead(out _))
+                    await DelayAsync(readCount++ == 0 ? 60 : 0);
+        }
+    });
+
+    [Theory]
+    [InlineData("handler"), InlineData("foreach"), InlineData("TryRead")]
+    public void An_import_that_a_reader_has_started_only_waits_while_that_reader_is_stalled(string reader) => Run(async () =>
+    {
+        var node = await _world.StartAsync("shop");
+        var (producer, import, readCount) = (node.Streams.Produce("orders", Small), Task.CompletedTask, 0);
+        var reads = ReadAsync(reader, node, "orders", step =>
+        {
+            import = step.Order < 0 ? ImportAsync(producer) : import;
+            return DelayAsync(readCount++ == 1 ? 60 : 0);
+        });
+        await producer.WriteAsync(new(-1, IsFollowUp: false, Text));
+        await UntilAsync(() => readCount > Total || import.IsFaulted, reads);
+        await import;
+    });
+
+    [Fact]
+    public void A_stalled_consumer_on_the_writers_node_still_applies_backpressure_and_keeps_the_order() => Run(async () =>
+    {
+        var node = await _world.StartAsync("shop");
+        var (producer, consumer) = (node.Streams.Produce("orders", Small), node.Streams.Consume("orders", Reading));
+        await producer.When.Online();
+        using var cancellation = new CancellationTokenSource();
+        var writes = Enumerable.Range(0, Total).Select(i => producer.WriteAsync(new(i, IsFollowUp: false, Text), cancellation.Token).AsTask()).ToList();
+        await DelayAsync(300);
+        Assert.InRange(writes.Count(static write => write.IsCompleted), 1, 150);
+        Assert.Equal("stream-stalled", Assert.Single(node.Streams.ReadFindings()).Code);
+
+        // Exactly the writes that succeed are delivered, although the trials have published some that were still waiting.
+        cancellation.Cancel();
+        await DelayAsync(1);
+        var sentCount = writes.Count(static write => write.IsCompletedSuccessfully);
+        Assert.InRange(sentCount, 151, 400);
+        for (var i = 0; i < sentCount; i++)
+            Assert.Equal((i, true), ((await consumer.ReadAsync()).Order, writes[i].IsCompletedSuccessfully));
+        await DelayAsync(1);
+        Assert.Equal(0, consumer.Count);
+    });
+
+    [Fact]
+    public void A_slow_consumer_on_the_writers_node_soon_causes_no_more_trials() => Run(async () =>
+    {
+        var node = await _world.StartAsync("shop");
+        var producer = node.Streams.Produce("orders", Small);
+        _ = ReadAsync("LINQ", node, "orders", _ => DelayAsync(3));
+        _ = ImportAsync(producer);
+        for (var i = 0; i < 500; i++)
+        {
+            await DelayAsync(1);
+            Assert.All(node.Streams.GetConsumerLags(producer.StreamId), static lag => Assert.InRange(lag.BacklogCount, 0, 100));
         }
     });
 
@@ -163,21 +275,36 @@ public sealed class WriteCycleTests : IDisposable
             await producer.WriteAsync(new(i, IsFollowUp: false, Text));
     }
 
-    private static async Task ReadAsync(string reader, Network node, string stream, Func<Hop, Task> handle)
+    private static async Task ReadAsync(string reader, Network node, string stream, Func<Hop, Task> handle, ConsumerOptions<Hop>? options = null)
     {
+        if (reader == "channel")
+        {
+            var channel = Channel.CreateBounded<Hop>(4);
+            _ = ReadAsync("foreach", node, stream, async step => await channel.Writer.WriteAsync(step), options);
+            while (true)
+                await handle(await channel.Reader.ReadAsync());
+        }
+
         if (reader == "handler")
         {
             await node.Streams.ProcessAsync<Hop>(stream, (message, _) => handle(message.Value), new() { Name = "service", Consumer = Reading });
             return;
         }
 
-        var consumer = reader == "Streams.ReadAllAsync" ? null : node.Streams.Consume(stream, Reading);
+        var consumer = reader == "Streams.ReadAllAsync" ? null : node.Streams.Consume(stream, options ?? Reading);
         var batch = new Hop[4];
         switch (reader)
         {
             case "ReadAsync":
                 while (true)
                     await handle(await consumer!.ReadAsync());
+            case "wrapper":
+                while (true)
+                    await handle(await ReadOneAsync());
+            case "LINQ":
+                await foreach (var step in consumer!.Where(static step => step.Order >= 0))
+                    await handle(step);
+                break;
             case "TryRead":
                 while (await consumer!.WaitToReadAsync())
                     while (consumer.TryRead(out var step))
@@ -193,6 +320,8 @@ public sealed class WriteCycleTests : IDisposable
                     await handle(step);
                 break;
         }
+
+        async Task<Hop> ReadOneAsync() => await consumer!.ReadAsync();
     }
 
     private async Task UntilAsync(Func<bool> condition, params Task[] tasks)
@@ -204,7 +333,7 @@ public sealed class WriteCycleTests : IDisposable
         }
     }
 
-    private void Run(Func<Task> test) => _world.Run(test, TimeSpan.FromMinutes(10));
+    private void Run(Func<Task> test) => _world.Run(test, TimeSpan.FromMinutes(20));
 
     private Task DelayAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
 

@@ -60,9 +60,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         _signal = new Signal(context.Scheduler, context.TimeProvider);
         _drained = new Completion(context.Scheduler);
         _key = options.Member?.Request.Key is { } key ? KeySelector<T>.TryCreate(key) : null;
-
-        // A member's other handlers continue beside a blocked one, so their progress says nothing about it.
-        Reader = options.ReceiveHooks is null ? new WaitingReader(context, _signal, () => options.Member is null ? MessageCount : 0) : null;
+        _reader = options.ReceiveHooks is null ? new(context, _signal, () => MessageCount, () => Queue.Count > 0) : null;
         var defaultCondition = new ChannelCondition(Channels);
         _onlineCounter = (options.OnlineWhen?.Invoke(defaultCondition) ?? defaultCondition).CreateCounter();
         OptionCheck.Require(
@@ -72,6 +70,8 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         context.Metrics.OnConsumerOpened(streamId, Labels); // after everything that can throw
         if (IsAdvertised)
             context.Consumers.Add(streamId, isSelective: !Rules.IsEmpty, options.IncludeOwnNode);
+        if (_reader is { } reader && options.Member is null)
+            context.UpdateReaders(readers => readers.Add(reader));
         _loop = context.Scheduler.Start(RunAsync);
     }
 
@@ -336,7 +336,9 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     private void Close()
     {
         _isClosed = true;
-        Reader?.EndScopes();
+        EndScope();
+        if (_reader is { } reader)
+            Context.UpdateReaders(readers => readers.Remove(reader));
         Context.IgnoredLocalStreams.TryRemove(this, out _);
         if (IsAdvertised && _hasRejectedWithdrawnProducer) // a successor may accept that producer
             Context.Consumers.OnRulesChanged(StreamId);

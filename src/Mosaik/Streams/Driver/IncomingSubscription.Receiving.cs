@@ -135,7 +135,7 @@ internal sealed partial class IncomingSubscription<T>
                 await signal.WaitAsync(receiveCancellation).ConfigureAwait(false);
             }
 
-            if (_consumer.Reader is not null)
+            if (_consumer.Options.ReceiveHooks is null)
                 backpressure.Cancel();
         }
         catch (OperationCanceledException)

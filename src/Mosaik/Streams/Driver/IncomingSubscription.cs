@@ -378,7 +378,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         }
 
         var schema = ((_consumer.FindAdoptedCodec(_requestedStreamId) ?? _defaultCodec) as JsonDatumCodec<T>)?.MessageLayout;
-        _sentHints = _context.Options.EmulatesRust ? default : new(_consumer.Options.IsObserver, NormalizesKeys: false, StreamLayout.GetHash(schema), KeyLayout: null);
+        var dropsOldest = _consumer.Options.QueueFullMode == QueueFullMode.DropOldest;
+        _sentHints = _context.Options.EmulatesRust
+            ? default
+            : new(_consumer.Options.IsObserver || dropsOldest, NormalizesKeys: false, StreamLayout.GetHash(schema), KeyLayout: null) { DropsOldest = dropsOldest };
 
         // A Broadcast sends AddressingMarker instead of a filter, which lets the producer omit messages that are addressed to other nodes.
         // In simulations, EmulatesRust disables such .NET extensions.

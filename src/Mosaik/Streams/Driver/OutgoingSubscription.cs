@@ -61,7 +61,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         Flushes = new FlushWaiters(context.Scheduler);
         _channel = context.CreateChannel(producer.StreamId, producer: context.LocalId, consumer: link.RemoteId, peer, criteria);
         (_hints, _start) = (hints, start);
-        Backlog = fanOut.Add(this, filterIndex, hints.IsObserver);
+        Backlog = fanOut.Add(this, filterIndex, hints.IsObserver, hints.IsObserver && hints.DropsOldest);
     }
 
     public PeerId ConsumerId => _channel.ConsumerId;

@@ -12,15 +12,18 @@ internal sealed class PendingSend<T>(T? message, SharedFrame? frame, ProducerHan
     public T? Message { get; } = message;
 
     /// <summary>
-    /// The encoded message, to which the send owns one reference. Null if the caller only waits until it may send, or the send has left the queue.
+    /// The encoded message, to which the send owns one reference. Null if the caller only waits, or the send has left the queue.
     /// </summary>
     public SharedFrame? Frame { get; set; } = frame;
 
     /// <summary>The target subscriptions, or null for all.</summary>
     public List<Backlog>? Recipients { get; init; }
 
-    /// <summary>The readers whose handler or loop has made the write.</summary>
-    public WaitingReader[] Readers { get; init; } = [];
+    /// <summary>The marks of the handlers and loops that have made the write.</summary>
+    public ReadingScope[] Scopes { get; init; } = [];
+
+    /// <summary>Whether the message has entered the reserve, so that only its writer still waits.</summary>
+    public bool IsPublished { get; set; }
 
     /// <summary>The producer handle that started the send.</summary>
     public ProducerHandle Handle { get; } = handle;
@@ -29,4 +32,7 @@ internal sealed class PendingSend<T>(T? message, SharedFrame? frame, ProducerHan
     public LinkedListNode<PendingSend<T>>? QueueNode { get; set; }
 
     public Completion Completion { get; } = new(scheduler);
+
+    /// <summary>Ends the wait of a send that has left the queue. An error would tell the writer of a published message that it was not sent.</summary>
+    public void Fail(Exception error) => _ = IsPublished ? Completion.TrySetResult() : Completion.TrySetException(error);
 }

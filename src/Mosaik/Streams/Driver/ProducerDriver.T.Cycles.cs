@@ -1,25 +1,31 @@
+using System.Runtime.InteropServices;
 using Mosaik.Networking.Frames;
 using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
 /// <content>
-/// Applies <see cref="WriteCycleCore"/> to the writes of handlers and reading loops. Nothing here runs until a write finds a full buffer. A write
-/// on a cycle overtakes the other waiting writes, but not the earlier ones of its own reader.
+/// Applies <see cref="WriteCycleCore"/> to the writes of handlers and reading loops, and <see cref="CycleProbeCore"/> to the others. Nothing here runs
+/// until a write finds a full buffer. A marked write on a cycle overtakes the other waiting writes, but not the earlier ones of its own reader.
 /// </content>
 internal sealed partial class ProducerDriver<T>
 {
     private readonly OrderedDictionary<WaitingReader, ReaderWrites> _readerWrites = []; // the readers with writes in the send queue
+    private readonly OrderedDictionary<WaitingReader, CycleProbeCore> _probes = []; // the readers that each full receiver may wait for
     private WriteCycleCore? _cycles; // created by the first report
+    private TimeSpan _nextAlertAt;
+    private bool _hasNewWrite; // a send has been queued that no probe has passed on
 
-    public override List<WaitPath> RecheckWaitingWrites(WaitingReader reader)
+    public override List<WaitPath> RecheckWaitingWrites(WaitingReader reader, bool isMarked)
     {
         ProcessSendQueue();
+        if (_context.Readers.Contains(reader))
+            Probe(reader);
         lock (_lock)
         {
-            if (_readerWrites.ContainsKey(reader))
-                reader.OnWriteBlocked(this);
-            return _cycles?.GetPaths(FindFullReceivers(), _context.Now) ?? [];
+            if (_readerWrites.ContainsKey(reader) && FindWrite(reader, static scope => scope.IsActive) is not null)
+                reader.OnWriteBlocked(this, isOwn: true);
+            return _cycles?.GetPaths(FindFullReceivers(), _context.Now, isMarked) ?? [];
         }
     }
 
@@ -32,19 +38,75 @@ internal sealed partial class ProducerDriver<T>
         ProcessSendQueue();
     }
 
-    /// <summary>Returns whether the caller's write, which was not admitted, may use the reserve. The caller must hold the lock.</summary>
-    private bool MayUseReserve(out WaitingReader[] readers)
+    /// <summary>Tells the node's readers that a write is blocked, because any of them may wait for it. The caller must hold the lock.</summary>
+    private void AlertReaders()
     {
-        readers = _options.Framing is null ? ReadingScope.FindReaders(_context) : [];
+        if (!_isOnline || IsBroadcast || _context.Readers.IsEmpty || _context.Now < _nextAlertAt)
+            return;
+        _nextAlertAt = _context.Now + WaitReport.Interval;
+        foreach (var reader in _context.Readers.Where(static reader => reader.HasBacklog))
+            reader.OnWriteBlocked(this, isOwn: false);
+    }
+
+    /// <summary>Returns whether the caller's write, which was not admitted, may use the reserve. The caller must hold the lock.</summary>
+    private bool MayUseReserve(out ReadingScope[] scopes, bool hasMessage = true)
+    {
+        scopes = IsBroadcast ? [] : ReadingScope.Find(_context);
+        AlertReaders();
         var mayUse = false;
-        foreach (var reader in readers)
+        foreach (var scope in scopes)
         {
-            reader.OnWriteBlocked(this);
-            mayUse = mayUse || (!_readerWrites.ContainsKey(reader) && Decide(reader, out _) == CycleVerdict.UseReserve);
+            scope.Reader.OnWriteBlocked(this, isOwn: true);
+            mayUse = mayUse || (!_readerWrites.ContainsKey(scope.Reader) && Decide(scope.Reader, out _) == CycleVerdict.UseReserve);
         }
 
-        return mayUse;
+        if (mayUse || _probes.Count == 0 || (_hasNewWrite && _sendQueue.Count > 0))
+            return mayUse;
+        var probe = _probes.FirstOrDefault(pair => !pair.Key.IsBlocked && pair.Value.HasCredit(pair.Key.ReadCount) && MayBeOnCycle(pair.Key)).Value;
+        if (hasMessage)
+            probe?.OnWritten();
+        return probe is not null;
     }
+
+    /// <summary>Lets a write finish that the reader may wait for. All waiting messages are published first, because their writers may rely on the order.</summary>
+    private void Probe(WaitingReader reader)
+    {
+        List<(PublishEffects Effects, T Message)> published = [];
+        PendingSend<T>? finished;
+        lock (_lock)
+        {
+            foreach (var other in _probes.Keys.Where(other => !MayBeOnCycle(other)).ToList())
+                _probes.Remove(other);
+            if (!MayBeOnCycle(reader))
+                return;
+            if (!_probes.TryGetValue(reader, out var probe))
+                _probes[reader] = probe = new CycleProbeCore(_options.BufferSize);
+            var write = probe.Advance(_context.Now, reader.ReadCount, reader.IsBlocked, _hasNewWrite);
+            if (write == ProbedWrite.None)
+                return;
+            foreach (var send in _sendQueue)
+            {
+                if (send.Frame is not { } frame || !MayBeOnCycle(reader))
+                    continue;
+                PublishEffects effects = default;
+                Publish(send.Message!, frame, ref effects, usesReserve: true); // a send with a frame has a message
+                published.Add((effects, send.Message!));
+                (send.Frame, send.IsPublished) = (null, true);
+                frame.Release();
+            }
+
+            probe.OnProbed(published.Count);
+            _hasNewWrite = _sendQueue.Any(static send => send.Frame is not null);
+            var node = write == ProbedWrite.Newest ? _sendQueue.Last : write == ProbedWrite.Oldest ? _sendQueue.First : null;
+            finished = node is { Value.Frame: null } ? Withdraw(node.Value) : null;
+        }
+
+        finished?.Completion.TrySetResult();
+        foreach (ref var item in CollectionsMarshal.AsSpan(published))
+            ApplyEffects(ref item.Effects, item.Message);
+    }
+
+    private bool MayBeOnCycle(WaitingReader reader) => _isOnline && _cycles?.MayBeOnCycle(reader.Id, FindFullReceivers(), _context.Now) == true;
 
     /// <summary>Returns a waiting write that may use the reserve, or must fail with <paramref name="cycle"/>. The caller must hold the lock.</summary>
     private PendingSend<T>? FindWriteOnCycle(out string? cycle)
@@ -52,15 +114,21 @@ internal sealed partial class ProducerDriver<T>
         foreach (var (reader, writes) in _readerWrites)
         {
             var verdict = Decide(reader, out cycle);
-            if (verdict != CycleVerdict.Exhausted || writes.Stuck?.Progress != reader.Progress)
-                writes.Stuck = verdict == CycleVerdict.Exhausted ? (_context.Now, reader.Progress) : null;
-            if (verdict == CycleVerdict.UseReserve || (writes.Stuck is { } stuck && _cycles?.TryFail(stuck.Since, _context.Now) == true))
-                return _sendQueue.First(send => send.Readers.Contains(reader));
+            var stuck = verdict == CycleVerdict.Exhausted ? FindWrite(reader, static scope => scope.MayFail) : null;
+            if (stuck != writes.Stuck)
+                (writes.Stuck, writes.StuckSince) = (stuck, _context.Now);
+            if (verdict == CycleVerdict.UseReserve)
+                return FindWrite(reader, static _ => true);
+            if (stuck is not null && _cycles?.TryFail(writes.StuckSince, _context.Now) == true)
+                return stuck;
         }
 
         cycle = null;
         return null;
     }
+
+    private PendingSend<T>? FindWrite(WaitingReader reader, Func<ReadingScope, bool> isSelected) =>
+        _sendQueue.FirstOrDefault(send => send.Scopes.Any(scope => scope.Reader == reader && isSelected(scope)));
 
     private CycleVerdict Decide(WaitingReader reader, out string? cycle)
     {
@@ -79,15 +147,15 @@ internal sealed partial class ProducerDriver<T>
         return receivers;
     }
 
-    private void CountReaderWrites(WaitingReader[] readers, int delta)
+    private void CountReaderWrites(ReadingScope[] scopes, int delta)
     {
-        foreach (var reader in readers)
+        foreach (var scope in scopes)
         {
-            if (!_readerWrites.TryGetValue(reader, out var writes))
-                _readerWrites[reader] = writes = new ReaderWrites();
+            if (!_readerWrites.TryGetValue(scope.Reader, out var writes))
+                _readerWrites[scope.Reader] = writes = new ReaderWrites();
             writes.Count += delta;
             if (writes.Count == 0)
-                _readerWrites.Remove(reader);
+                _readerWrites.Remove(scope.Reader);
         }
     }
 
@@ -95,14 +163,16 @@ internal sealed partial class ProducerDriver<T>
     {
         if (_logLimiter.ShouldLog(nameof(FailOnCycle), out _))
             StreamsLog.CycleExhausted(_context.Logger, Name, cycle);
-        pending.Completion.TrySetException(new StreamCycleException(StreamId, cycle));
+        pending.Fail(new StreamCycleException(StreamId, cycle));
     }
 
     private sealed class ReaderWrites
     {
         public int Count { get; set; }
 
-        /// <summary>Since when the reserve has been exhausted, and the reader has had this progress.</summary>
-        public (TimeSpan Since, long Progress)? Stuck { get; set; }
+        /// <summary>The write that fails if the reserve stays exhausted.</summary>
+        public PendingSend<T>? Stuck { get; set; }
+
+        public TimeSpan StuckSince { get; set; }
     }
 }

@@ -1,3 +1,7 @@
+using Mosaik.Discovery;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Streams.Driver.Sharing;
 using Mosaik.Streams.Protocol.Sharing;
 
 namespace Mosaik.Streams.Driver;
@@ -21,16 +25,39 @@ internal sealed partial class ProducerDriver<T>
         lock (_lock)
         {
             foreach (var name in names.Except(_refusedSubscriptions, StringComparer.Ordinal))
-            {
-                if (_isClosed || _shared.Length >= MaxSharedSubscriptions || Array.Exists(_shared, other => other.Core.Name == name))
-                    continue;
-                var request = new SharingRequest(name, Key: null, Window: 1, _maxMessageBytes, Criteria.Default);
-                AddSubscription(new SharingRule<T>(request, selector: null, matcher: null, _codec)).Core.Expect(_context.Now);
-            }
+                Expect(name);
         }
     }
 
-    /// <summary>Stops waiting for a subscription that this producer has never served, and whose member it refuses.</summary>
+    /// <summary>Refuses a member whose key does not fit this producer's type. Its subscription's messages wait for a member with another release.</summary>
+    private Task RefuseKeyAsync(Link link, PeerInfo peer, string name, CloseCode code)
+    {
+        if (_options.Framing is not null || !_rules.Evaluate(peer.Entry, peer.Rtt).IsAllowed)
+        {
+            StopExpecting(name);
+        }
+        else
+        {
+            lock (_lock)
+                Expect(name)?.Core.OnMismatch(_context.Now);
+        }
+
+        return RefuseAsync(link, code);
+    }
+
+    /// <summary>Returns a subscription, which keeps every message if it is new, or null if it cannot be added. The caller must hold the lock.</summary>
+    private SharedSubscription? Expect(string name)
+    {
+        var subscription = Array.Find(_shared, other => other.Core.Name == name);
+        if (subscription is not null || _isClosed || _shared.Length >= MaxSharedSubscriptions)
+            return subscription;
+        var request = new SharingRequest(name, Key: null, Window: 1, _maxMessageBytes, Criteria.Default);
+        subscription = AddSubscription(new SharingRule<T>(request, selector: null, matcher: null, _codec));
+        subscription.Core.Expect(_context.Now);
+        return subscription;
+    }
+
+    /// <summary>Stops waiting for a subscription that this producer has never served, and whose member it does not admit.</summary>
     private void StopExpecting(string name)
     {
         lock (_lock)

@@ -78,22 +78,27 @@ internal sealed partial class ProducerDriver<T>
 
     private async ValueTask WaitForFlushAsync(SharedSubscription subscription, Completion finished, CancellationToken cancellationToken)
     {
-        var reason = $"The shared subscription {subscription.Core.Name} has not finished all messages of stream {Name}.";
         lock (_lock)
             subscription.PendingFlushCount++;
         try
         {
-            using var watch = _waits.Watch(() => _waits.Report(LogLevel.Warning, () => reason));
+            using var watch = _waits.Watch(() => _waits.Report(LogLevel.Warning, DescribeWait));
             await finished.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
-            throw WaitReasons.CreateCanceled(reason, cancellationToken);
+            throw WaitReasons.CreateCanceled(DescribeWait(), cancellationToken);
         }
         finally
         {
             lock (_lock)
                 subscription.PendingFlushCount--;
+        }
+
+        string DescribeWait()
+        {
+            lock (_lock)
+                return SharingHealth.DescribeFlush(subscription.Core, Name, _isOnline);
         }
     }
 

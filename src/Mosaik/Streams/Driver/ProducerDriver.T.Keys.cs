@@ -15,9 +15,11 @@ internal sealed partial class ProducerDriver<T>
         {
             if (_logLimiter.ShouldLog(nameof(StreamsLog.KeyTypeRefused), out _))
                 StreamsLog.KeyTypeRefused(_context.Logger, Name, link.RemoteId, request.Name, KeyLayouts.Describe(theirs), KeyLayouts.Describe(ours));
-            StopExpecting(request.Name);
-            return RefuseAsync(link, KeyLayouts.Conflict);
+            return RefuseKeyAsync(link, peer, request.Name, KeyLayouts.Conflict);
         }
+
+        if (request.Key is not null && KeySelector<T>.TryCreate(request.Key) is null)
+            return RefuseKeyAsync(link, peer, request.Name, SharingWire.UnknownKey);
 
         // As part of the key's name, the choice changes like any other key: when all members agree, and for the waiting messages too.
         var isNormalized = hints.NormalizesKeys && request.Key is not null;

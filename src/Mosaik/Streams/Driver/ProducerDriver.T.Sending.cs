@@ -66,10 +66,10 @@ internal sealed partial class ProducerDriver<T>
                     break;
                 if (frame is not null)
                 {
-                    if (MayUseReserve(out var readers))
+                    if (MayUseReserve(out var scopes))
                         Publish(message, frame, ref effects, usesReserve: true);
                     else // the send queue takes ownership of the frame
-                        pending = Enqueue(new PendingSend<T>(message, frame, handle, _context.Scheduler) { Readers = readers });
+                        pending = Enqueue(new PendingSend<T>(message, frame, handle, _context.Scheduler) { Scopes = scopes });
                     break;
                 }
             }
@@ -102,9 +102,9 @@ internal sealed partial class ProducerDriver<T>
             var result = CheckAdmission(handle);
             if (result == SendResult.Closed)
                 return ValueTask.FromException(CreateClosedException());
-            if (result == SendResult.Accepted || MayUseReserve(out var readers))
+            if (result == SendResult.Accepted || MayUseReserve(out var scopes, hasMessage: false))
                 return ValueTask.CompletedTask;
-            pending = Enqueue(new PendingSend<T>(message: default, frame: null, handle, _context.Scheduler) { Readers = readers });
+            pending = Enqueue(new PendingSend<T>(message: default, frame: null, handle, _context.Scheduler) { Scopes = scopes });
         }
 
         return WaitInQueueAsync(pending, cancellationToken);
@@ -121,7 +121,7 @@ internal sealed partial class ProducerDriver<T>
         }
 
         foreach (var pending in failedSends)
-            pending.Completion.TrySetException(CreateClosedException());
+            pending.Fail(CreateClosedException());
         ProcessSendQueue();
     }
 
@@ -146,6 +146,8 @@ internal sealed partial class ProducerDriver<T>
                     return;
                 }
 
+                if (hasCapacity)
+                    _probes.Clear(); // the released writer must not inherit a trial's credit
                 frame = cycle is null ? pending.Frame : null;
                 if (frame is not null)
                     pending.Frame = null; // take ownership, so that Withdraw does not release the frame
@@ -205,7 +207,7 @@ internal sealed partial class ProducerDriver<T>
 
         // Lagging subscriptions are skipped, and miss the message. UpdateDropped returns how many messages were missed since its last call.
         if (effects.SkippedCount > 0)
-            foreach (var subscription in _subscriptions)
+            foreach (var subscription in _subscriptions.Where(static s => !s.Backlog.DropsOldest))
                 RecordMissed(subscription.ConsumerId, subscription.UpdateDropped());
     }
 
@@ -274,6 +276,8 @@ internal sealed partial class ProducerDriver<T>
             if (isWithdrawn)
             {
                 ProcessSendQueue();
+                if (pending.IsPublished)
+                    return;
                 throw WaitReasons.CreateCanceled(reason, cancellationToken);
             }
 
@@ -286,7 +290,8 @@ internal sealed partial class ProducerDriver<T>
     private PendingSend<T> Enqueue(PendingSend<T> pending)
     {
         pending.QueueNode = _sendQueue.AddLast(pending);
-        CountReaderWrites(pending.Readers, delta: 1);
+        _hasNewWrite = true;
+        CountReaderWrites(pending.Scopes, delta: 1);
         OnSenderBlocked();
         return pending;
     }
@@ -297,7 +302,7 @@ internal sealed partial class ProducerDriver<T>
         if (pending.QueueNode is { } node)
         {
             _sendQueue.Remove(node);
-            CountReaderWrites(pending.Readers, delta: -1);
+            CountReaderWrites(pending.Scopes, delta: -1);
             OnSendQueueChanged(pending.Recipients, delta: -1); // counts only the sends for selected subscriptions
         }
 

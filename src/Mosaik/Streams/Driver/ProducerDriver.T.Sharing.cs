@@ -51,7 +51,7 @@ internal sealed partial class ProducerDriver<T>
     public override async Task ServeMemberAsync(Link link, PeerInfo peer, StreamId requestedStreamId, SharingRequest request)
     {
         var selector = request.Key is null ? null : KeySelector<T>.TryCreate(request.Key);
-        var refusal = CompileFilter(request.Criteria, out var matcher) ?? (request.Key is not null && selector is null ? SharingWire.UnknownKey : null);
+        var refusal = CompileFilter(request.Criteria, out var matcher);
         if (refusal is null && (_options.Framing is not null || _authorizationGate?.TryEnter(peer) == false))
             refusal = CloseCode.NotAllowed;
         if (refusal is null)
@@ -99,7 +99,7 @@ internal sealed partial class ProducerDriver<T>
         bool hasFailed;
         lock (_lock)
         {
-            hasFailed = reason == SharingWire.MemberReplaced || (member.Member.Role != MemberRole.Removed && member.Member.SentCount > 0);
+            hasFailed = reason == SharingWire.MemberReplaced || (reason != CloseCode.NotAllowed && member.Member is { Role: not MemberRole.Removed, SentCount: > 0 });
             core.OnLinkClosed(member.Member, reason, _isOnline, _context.Now);
             _memberLinks.Remove(member.Member);
             _closedSubscriptionTotals.Messages += member.Channel.Datums;
@@ -223,6 +223,8 @@ internal sealed partial class ProducerDriver<T>
             }
 
             redeliveredCount = subscription.TakeRedeliveredCount();
+            if (subscription.IsThrottling && subscription.Core.HasCapacity(hasOrdinaryConsumers: _core.ActiveCount > 0))
+                subscription.OnUnblocked(_context.Now);
             if (abandoned.Length == 0)
                 subscription.CompleteFlushes();
         }

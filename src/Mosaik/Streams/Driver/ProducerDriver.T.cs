@@ -83,6 +83,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         _rules = new PeerRules(context, Name, options.AcceptIf, options.Tickets);
         _authorizationGate = _rules.IsEmpty ? null : new ConsumerGate(context, _rules, Revoke);
         context.Metrics.InitializeProducerSeries(streamId, Labels); // after everything that can throw
+        if (options.Framing is null)
+            context.HasProducers = true;
         _backgroundLoop = context.Scheduler.Start(RunBackgroundLoopAsync);
     }
 
@@ -197,7 +199,10 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         lock (_lock)
         {
             sharedWaits = BeginSharedFlush();
-            foreach (var subscription in _subscriptions)
+
+            // An observer delays a flush only if the stream would otherwise have nobody to write for.
+            var skipsObservers = _isOnlineWithoutConsumers || _shared.Length > 0 || _subscriptions.Exists(static s => !s.IsObserver);
+            foreach (var subscription in _subscriptions.Where(s => !(s.IsObserver && skipsObservers)))
             {
                 var backlog = subscription.Backlog;
                 waits.Add((subscription, backlog.Count > 0 ? subscription.Flushes.GetOrAddWaiter(backlog.TotalEnqueued) : null));
@@ -246,7 +251,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
         ReleaseSubscriptions();
         foreach (var pending in pendingSends)
-            pending.Completion.TrySetException(CreateClosedException());
+            pending.Fail(CreateClosedException());
     }
 
     public override async Task CloseAsync(Action stopAdvertising)
@@ -281,13 +286,17 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     internal bool OnBatchWritten(OutgoingSubscription<T> subscription)
     {
         bool hasMore, hasQueuedSends;
+        long droppedCount;
         lock (_lock)
         {
             hasMore = _core.OnBatchWritten(subscription.Backlog, _context.Now);
             subscription.Flushes.OnWritten(subscription.Backlog.TotalEnqueued - subscription.Backlog.Count);
             hasQueuedSends = _sendQueue.Count > 0;
+            droppedCount = subscription.Backlog.DropsOldest ? subscription.UpdateDropped() : 0;
         }
 
+        if (droppedCount > 0)
+            _context.Metrics.RecordDroppedByProducer(Labels, droppedCount);
         if (hasQueuedSends)
             ProcessSendQueue();
         return hasMore;
@@ -320,8 +329,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             // Add up the messages that the consumer missed. First, those left in its backlog.
             missedCount = _core.Remove(subscription.Backlog);
 
-            // Second, those dropped because it lagged. LagPolicy.Skip has already reported them.
-            if (_options.Lagging != LagPolicy.Skip)
+            // Second, those dropped because it lagged. LagPolicy.Skip and DropOldest have already reported them.
+            if (_options.Lagging != LagPolicy.Skip && !subscription.Backlog.DropsOldest)
                 missedCount += subscription.Backlog.DroppedCount;
 
             // Third, if it was disconnected as too slow or silent, those sent but not acknowledged.
@@ -459,7 +468,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         if (_isOnline)
         {
             _core.OnSenderBlocked(_context.Now);
-            FindBlockingSubscription()?.OnWriteBlocked();
+            FindBlockingSubscription()?.OnWriteBlocked(_context.Now);
+            AlertReaders();
         }
         else
         {
@@ -475,7 +485,9 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <summary>Whether the failure detector must be asked. The other policies end a wait by their stall timeout.</summary>
     private bool ChecksPeers => _core.BlockedSince is not null && _options.Lagging == LagPolicy.SlowProducer;
 
-    private TimeSpan? NextCheckAt => TimeMath.Earliest(_core.NextCheckAt, ChecksPeers ? _context.Now + PeerCheckInterval : null);
+    // Each check also alerts the node's readers.
+    private TimeSpan? NextCheckAt => TimeMath.Earliest(
+        _core.NextCheckAt, ChecksPeers || (_core.BlockedSince is not null && !IsBroadcast && !_context.Readers.IsEmpty) ? _context.Now + PeerCheckInterval : null);
 
     private void RemoveFailedConsumers()
     {

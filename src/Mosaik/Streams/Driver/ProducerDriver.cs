@@ -51,7 +51,7 @@ internal abstract class ProducerDriver(StreamId streamId, StreamId? alias, Type 
     public abstract Task ServeMemberAsync(Link link, PeerInfo peer, StreamId requestedStreamId, SharingRequest request);
 
     /// <summary>Decides again about a reader's waiting writes, and returns the readers that they wait for.</summary>
-    public abstract List<WaitPath> RecheckWaitingWrites(WaitingReader reader);
+    public abstract List<WaitPath> RecheckWaitingWrites(WaitingReader reader, bool isMarked);
 
     /// <summary>Whether the stream belongs to a broadcast.</summary>
     public abstract bool IsBroadcast { get; }

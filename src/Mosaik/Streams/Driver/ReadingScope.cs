@@ -1,62 +1,35 @@
 namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// Marks the application's code that reads a stream, so that a write which must wait can find the readers that it blocks. The mark flows like
+/// Marks the application's code that handles one message, so that a write which must wait can find the readers that it blocks. The mark flows like
 /// any <see cref="AsyncLocal{T}"/>, so only a method that is not <c>async</c> can set it for its caller.
 /// </summary>
-internal sealed class ReadingScope
+/// <remarks>A scope ends with its reader's next read or its handler's return. Code that outlives the scope evidently does not block the reader.</remarks>
+internal sealed class ReadingScope(WaitingReader reader, bool mayFail)
 {
     private const int MaxDepth = 4; // of nested loops
 
-    private static readonly AsyncLocal<ReadingScope?> Ambient = new();
+    private static readonly AsyncLocal<ReadingScope[]?> Ambient = new();
 
-    private readonly ReadingScope[] _outerScopes;
-    private WaitingReader? _reader;
-    private int _generation;
+    private volatile bool _hasEnded;
 
-    private ReadingScope(ReadingScope[] outerScopes) => _outerScopes = outerScopes;
+    public WaitingReader Reader => reader;
 
-    private bool IsActive => _reader is { } reader && reader.Generation == _generation;
+    public bool IsActive => !_hasEnded;
 
-    /// <summary>Marks the calling code. The scope has no effect until <see cref="TakeOver"/> is called.</summary>
-    public static ReadingScope Begin()
+    /// <summary>Whether the scope's write fails if it is on a cycle whose reserve is exhausted.</summary>
+    public bool MayFail => mayFail && IsActive;
+
+    /// <summary>Returns the active scopes of the calling code on one node.</summary>
+    public static ReadingScope[] Find(StreamContext context) => Array.FindAll(Ambient.Value ?? [], scope => scope.IsActive && scope.Reader.Context == context);
+
+    /// <summary>Marks the calling code, and returns this scope.</summary>
+    public ReadingScope Enter()
     {
-        ReadingScope[] outerScopes = Ambient.Value is { } outer ? [outer, .. outer._outerScopes] : [];
-        return Ambient.Value = new ReadingScope([.. outerScopes.Where(static scope => scope.IsActive).Take(MaxDepth - 1).Select(static scope => scope.Detach())]);
+        var outerScopes = Ambient.Value;
+        Ambient.Value = outerScopes is null or [{ IsActive: false }] ? [this] : [this, .. outerScopes.Where(static scope => scope.IsActive).Take(MaxDepth - 1)];
+        return this;
     }
 
-    /// <summary>Returns a sequence that marks the code which enumerates it.</summary>
-    public static IAsyncEnumerable<T> Enumerate<T>(Func<ReadingScope, IAsyncEnumerable<T>> read) => new MarkingSequence<T>(read);
-
-    /// <summary>Marks the calling code, unless it already has the reader's mark.</summary>
-    public static void Join(WaitingReader reader)
-    {
-        if (Ambient.Value is { } current)
-        {
-            foreach (var outer in current._outerScopes)
-                if (outer._reader == reader && outer.IsActive)
-                    return;
-            if (current._reader == reader && current.IsActive)
-                return;
-        }
-
-        var scope = Ambient.Value is null ? Ambient.Value = new ReadingScope([]) : Begin();
-        (scope._generation, scope._reader) = (reader.Generation, reader);
-    }
-
-    /// <summary>Returns the readers of one node that wait for the calling code.</summary>
-    public static WaitingReader[] FindReaders(StreamContext context) => Ambient.Value is { } current
-        ? [.. current._outerScopes.Prepend(current).Where(scope => scope.IsActive && scope._reader?.Context == context).Select(static scope => scope._reader!)]
-        : [];
-
-    /// <summary>Makes this scope the reader's only one. Code that has read earlier, such as the code that has started this loop, loses its mark.</summary>
-    public void TakeOver(WaitingReader reader) => (_generation, _reader) = (reader.EndScopes(), reader);
-
-    // Without its own outer scopes, which would keep an endless chain alive.
-    private ReadingScope Detach() => new([]) { _reader = _reader, _generation = _generation };
-
-    private sealed class MarkingSequence<T>(Func<ReadingScope, IAsyncEnumerable<T>> read) : IAsyncEnumerable<T>
-    {
-        public IAsyncEnumerator<T> GetAsyncEnumerator(CancellationToken cancellationToken = default) => read(Begin()).GetAsyncEnumerator(cancellationToken);
-    }
+    public void End() => _hasEnded = true;
 }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
@@ -18,6 +19,7 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
 {
     private long _lastChannelGeneration;
     private volatile bool _isStopping;
+    private ImmutableList<WaitingReader> _readers = [];
 
     public required StreamsOptions Options { get; init; }
 
@@ -67,6 +69,14 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
 
     /// <summary>Whether a consumer has been refused with StreamNotFound since the node last created a producer.</summary>
     public bool HasRefusedMissingStream { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <summary>Whether the node has produced a stream other than a broadcast. Until then, reads need no <see cref="ReadingScope"/>.</summary>
+    public bool HasProducers { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <summary>The open consumers, oldest first. Members are not listed, because nothing hides a handler's mark.</summary>
+    public ImmutableList<WaitingReader> Readers => Volatile.Read(ref _readers);
+
+    public void UpdateReaders(Func<ImmutableList<WaitingReader>, ImmutableList<WaitingReader>> update) => ImmutableInterlocked.Update(ref _readers, update);
 
     /// <summary>Returns the given codec, or the type's default codec if none is given.</summary>
     /// <exception cref="NotSupportedException">The type cannot be serialized.</exception>

@@ -82,6 +82,12 @@ internal sealed class Backlog
     /// <summary>Whether the subscription has delayed filtered subscriptions for too long, and has not caught up since.</summary>
     public bool IsSlow { get; set; }
 
+    /// <summary>Whether the consumer prefers losing its oldest messages to falling behind.</summary>
+    public bool DropsOldest { get; init; }
+
+    /// <summary>Since when each written batch has left the backlog full. It is recorded only with <see cref="DropsOldest"/>.</summary>
+    public TimeSpan? FullSince { get; set; }
+
     /// <summary>The current batch, which owns references to its frames.</summary>
     public FrameBatch Batch { get; } = new();
 
@@ -124,7 +130,7 @@ internal sealed class Backlog
         var tail = _head + _waitingCount;
         ref var entry = ref _ring[tail < _ring.Length ? tail : tail - _ring.Length];
         entry.Length = frame.Length;
-        if (!_smallFrames.TryAdd(frame.Bytes.Span))
+        if (DropsOldest || !_smallFrames.TryAdd(frame.Bytes.Span)) // a copy cannot be removed from behind the current batch
         {
             entry.Frame = frame;
             frame.AddReference();
@@ -188,6 +194,17 @@ internal sealed class Backlog
 
     /// <summary>Marks the writer as stopped. Returns false during an inline write, after which the sender wakes the writer.</summary>
     public bool TryStopWriter() => _isWriterStopped = !_isWritingInline;
+
+    /// <summary>Discards the oldest waiting frame, which requires <see cref="DropsOldest"/>.</summary>
+    public void DropOldest()
+    {
+        _ring[_head].Frame?.Release();
+        (_waitingCount, _waitingBytes) = (_waitingCount - 1, _waitingBytes - _ring[_head].Length);
+        _ring[_head] = default;
+        _head = (_head + 1) % _ring.Length;
+        RecordMissed();
+        CheckInvariants();
+    }
 
     /// <summary>Releases the frames that have not been moved into a batch.</summary>
     public void ReleaseWaiting()

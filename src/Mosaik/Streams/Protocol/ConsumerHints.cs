@@ -14,7 +14,10 @@ namespace Mosaik.Streams.Protocol;
 /// <param name="KeyLayout">The type of the member's key, or null if it is unknown.</param>
 internal readonly record struct ConsumerHints(bool IsObserver, bool NormalizesKeys, ulong SchemaHash, Layout? KeyLayout)
 {
-    private const ulong ObserverFlag = 1, NormalizesKeysFlag = 2;
+    private const ulong ObserverFlag = 1, NormalizesKeysFlag = 2, DropsOldestFlag = 4;
+
+    /// <summary>Whether an observer that falls behind misses its oldest messages, instead of being disconnected.</summary>
+    public bool DropsOldest { get; init; }
 
     private static ReadOnlySpan<byte> Marker => "hint\x01"u8;
 
@@ -31,7 +34,7 @@ internal readonly record struct ConsumerHints(bool IsObserver, bool NormalizesKe
         if (!reader.TryReadUInt64(out var flags) || !reader.TryReadUInt64(out var schemaHash) || !reader.TryReadBytes(out var keyLayout))
             return default;
         extension = extension[..start];
-        return new((flags & ObserverFlag) != 0, (flags & NormalizesKeysFlag) != 0, schemaHash, Layout.Decode(keyLayout));
+        return new((flags & ObserverFlag) != 0, (flags & NormalizesKeysFlag) != 0, schemaHash, Layout.Decode(keyLayout)) { DropsOldest = (flags & DropsOldestFlag) != 0 };
     }
 
     /// <summary>Appends as much as fits, because a producer that does not know the block counts it as part of the criteria.</summary>
@@ -40,7 +43,7 @@ internal readonly record struct ConsumerHints(bool IsObserver, bool NormalizesKe
         if (this == default)
             return extension.ToArray();
         var writer = new PostcardWriter(stackalloc byte[256]);
-        writer.WriteUInt64((IsObserver ? ObserverFlag : 0) | (NormalizesKeys ? NormalizesKeysFlag : 0));
+        writer.WriteUInt64((IsObserver ? ObserverFlag : 0) | (NormalizesKeys ? NormalizesKeysFlag : 0) | (DropsOldest ? DropsOldestFlag : 0));
         writer.WriteUInt64(SchemaHash);
         writer.WriteBytes(KeyLayout is null ? [] : KeyLayout.Encoded.Span);
         var body = writer.ToArrayAndDispose();

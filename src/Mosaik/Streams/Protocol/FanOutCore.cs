@@ -14,7 +14,8 @@ namespace Mosaik.Streams.Protocol;
 /// <i>stalled</i> if it blocks the application's senders for the stall timeout without progress.</para>
 /// <para>With <see cref="LagPolicy.SlowProducer"/>, senders wait while any backlog is full. With Disconnect and Skip, they wait only while all
 /// are full, so slower subscriptions can fall behind. A lagging or stalled subscription is disconnected; with Skip, it misses messages.</para>
-/// <para>Senders never wait for an <i>observer</i>, which is disconnected when it is a whole reserve (<see cref="WriteCycleCore"/>) behind.</para>
+/// <para>Senders never wait for an <i>observer</i>, which is disconnected when it is a whole reserve (<see cref="WriteCycleCore"/>) behind, or else misses
+/// its oldest messages.</para>
 /// <para>A subscription whose filter rarely matches always has free space. If it counted as the fastest, a sender in a tight loop would overrun
 /// consumers that read at full speed. Senders therefore wait for the busier subscriptions, but only within a delay budget. The subscriptions
 /// that exhaust the budget are <i>slow</i>, and do not block the filtered subscriptions until they have caught up.</para>
@@ -35,6 +36,9 @@ internal sealed class FanOutCore
 
     /// <summary>How long a silent consumer may block the senders. A shorter pause of its process or its network loses nothing.</summary>
     private static readonly TimeSpan SilenceTimeout = TimeSpan.FromSeconds(3);
+
+    /// <summary>How long an observer that drops its oldest messages may stay behind. A burst that its link carries in this time loses nothing.</summary>
+    private static readonly TimeSpan BurstTime = TimeSpan.FromSeconds(1);
 
     /// <summary>Longer stall timeouts are treated as infinite, so that computing a deadline cannot overflow.</summary>
     private static readonly TimeSpan MaxStallTimeout = TimeSpan.MaxValue / 2;
@@ -171,9 +175,10 @@ internal sealed class FanOutCore
     /// The subscription's index in the match results passed to <see cref="Publish"/>.
     /// </param>
     /// <param name="isObserver">Whether senders must never wait for the subscription.</param>
-    public Backlog Add(IBacklogOwner owner, int filterIndex = Backlog.NoFilter, bool isObserver = false)
+    /// <param name="dropsOldest">Whether the observer misses its oldest messages instead of being disconnected.</param>
+    public Backlog Add(IBacklogOwner owner, int filterIndex = Backlog.NoFilter, bool isObserver = false, bool dropsOldest = false)
     {
-        var backlog = new Backlog(_bufferSize, owner, filterIndex);
+        var backlog = new Backlog(_bufferSize, owner, filterIndex) { DropsOldest = dropsOldest };
         (isObserver ? _observers : _activeBacklogs).Add(backlog);
         StopStallTimerIfUnblocked();
         CheckInvariants();
@@ -295,6 +300,8 @@ internal sealed class FanOutCore
     {
         var hasMore = backlog.OnBatchWritten();
         backlog.IsSlow &= hasMore;
+        if (backlog.DropsOldest)
+            DropOutdated(backlog, now);
         OnConsumerProgress(backlog, now);
         StopStallTimerIfUnblocked(now);
         CheckInvariants();
@@ -359,7 +366,9 @@ internal sealed class FanOutCore
             if (observer.FilterIndex != Backlog.NoFilter && !matches[observer.FilterIndex])
                 continue;
             matchCount++;
-            if (WriteCycleCore.IsExhausted(new(observer, observer.Count, observer.Bytes), _bufferSize, _maxBufferedBytes))
+            while (observer is { DropsOldest: true, WaitingCount: > 0 } && IsExhausted(observer))
+                observer.DropOldest();
+            if (!observer.DropsOldest && IsExhausted(observer))
             {
                 observer.RecordMissed();
                 _observers.RemoveAt(i);
@@ -372,6 +381,16 @@ internal sealed class FanOutCore
         }
 
         return matchCount;
+    }
+
+    private bool IsExhausted(Backlog observer) => WriteCycleCore.IsExhausted(new(observer, observer.Count, observer.Bytes), _bufferSize, _maxBufferedBytes);
+
+    /// <summary>Keeps only the newest messages for a link that is slower than the stream, so that they do not age in the reserve.</summary>
+    private void DropOutdated(Backlog observer, TimeSpan now)
+    {
+        observer.FullSince = HasFreeSpace(observer) ? null : observer.FullSince ?? now;
+        while (now - observer.FullSince >= BurstTime && (observer.Count > _bufferSize || (observer.Count > 1 && observer.Bytes > _maxBufferedBytes)))
+            observer.DropOldest();
     }
 
     private void HandleStall(TimeSpan now, ref PublishEffects effects)

@@ -17,6 +17,9 @@ internal static class WaitReport
 {
     public const byte Kind = 0x80;
 
+    /// <summary>The bits that are set in each reader's id, and that <see cref="Presume"/> clears.</summary>
+    public const ulong CertainBits = 3;
+
     /// <summary>The limits of one reader's paths. The length also ends a path that keeps circling after its reader has stopped waiting.</summary>
     public const int MaxPaths = 256, MaxPathLength = 16;
 
@@ -36,10 +39,16 @@ internal static class WaitReport
         return new(path.Reader, path.Length + 1, text.Length <= MaxTextLength ? text : $"{text[..(MaxTextLength / 2)]}...{Arrow}");
     }
 
+    /// <summary>Returns the id that replaces a reader's id in a path through a write without a mark. Such a path may be no wait at all.</summary>
+    /// <param name="reader">The id.</param>
+    /// <param name="isUrgent">Whether trials can no longer help that write, so that another producer must end the deadlock, if it is one.</param>
+    public static ulong Presume(ulong reader, bool isUrgent) => reader & ~(isUrgent ? 1 : CertainBits);
+
     /// <summary>Encodes the reader itself, and the shortest path to each other reader.</summary>
     public static byte[][] Encode(ulong reader, IEnumerable<WaitPath> paths) =>
     [
-        .. paths.Prepend(new(reader, 0, "")).Where(static path => path.Length <= MaxPathLength).OrderBy(static path => path.Length)
+        .. paths.Prepend(new(reader, 0, "")).Where(static path => path.Length <= MaxPathLength)
+            .OrderBy(static path => (path.Length > 0 && (path.Reader & CertainBits) != CertainBits, path.Length))
             .DistinctBy(static path => path.Reader).Take(MaxPaths).Chunk(PathsPerFrame).Select(EncodeFrame),
     ];
 

@@ -36,17 +36,17 @@ internal sealed class WriteCycleCore(string stream, int bufferSize, long maxBuff
     /// <summary>How long nothing may move with an exhausted reserve before a write fails. It is below the default stall timeout.</summary>
     public static readonly TimeSpan FailureDelay = TimeSpan.FromSeconds(2);
 
-    // Flow control frees space in steps of up to half its window. A smaller reserve could not bridge one step.
-    private const long MinReserveBytes = 1024 * 1024;
+    // Flow control frees space in steps of up to half its window. With less than this, half a reserve could not bridge one step.
+    private const long MinReserveBytes = 2 * 1024 * 1024;
 
     private readonly Dictionary<(object Receiver, ulong Reader), (WaitPath Path, TimeSpan ExpiresAt)> _paths = [];
     private readonly Dictionary<object, int> _pathCounts = [];
     private TimeSpan _nextCleanupAt, _lastExpiresAt, _failsUntil;
 
-    /// <summary>Returns whether a buffer has exceeded its limits by the whole reserve.</summary>
-    public static bool IsExhausted(FullReceiver receiver, int bufferSize, long maxBufferedBytes) =>
-        receiver.Bytes / (receiver.Buffers + 1) >= maxBufferedBytes
-        || (receiver.Count / (receiver.Buffers + ReserveFactor) >= bufferSize && receiver.Bytes >= MinReserveBytes);
+    /// <summary>Returns whether a buffer has exceeded its limits by the whole reserve, or by a share of it.</summary>
+    public static bool IsExhausted(FullReceiver receiver, int bufferSize, long maxBufferedBytes, double share = 1) =>
+        receiver.Bytes >= (receiver.Buffers + share) * maxBufferedBytes
+        || (receiver.Count >= (receiver.Buffers + (share * ReserveFactor)) * bufferSize && receiver.Bytes >= share * MinReserveBytes);
 
     /// <summary>Whether any receiver waits for a reader. If not, each write simply waits.</summary>
     public bool HasReports(TimeSpan now) => now < _lastExpiresAt;
@@ -68,14 +68,19 @@ internal sealed class WriteCycleCore(string stream, int bufferSize, long maxBuff
         }
     }
 
-    /// <summary>Returns the readers that a blocked write waits for.</summary>
-    public List<WaitPath> GetPaths(List<FullReceiver> receivers, TimeSpan now) =>
-    [
-        .. from pair in _paths
-           where now < pair.Value.ExpiresAt && receivers.Exists(full => full.Receiver == pair.Key.Receiver)
-           orderby pair.Key.Reader
-           select WaitReport.Extend(stream, pair.Value.Path),
-    ];
+    /// <summary>Returns the readers that a blocked write waits for. Unless it has the reporting reader's mark, the paths are only presumed.</summary>
+    public List<WaitPath> GetPaths(List<FullReceiver> receivers, TimeSpan now, bool isMarked = true)
+    {
+        var isUrgent = receivers.Exists(IsFullForTrials);
+        return
+        [
+            .. from pair in _paths
+               where now < pair.Value.ExpiresAt && receivers.Exists(full => full.Receiver == pair.Key.Receiver)
+               orderby pair.Key.Reader
+               let path = WaitReport.Extend(stream, pair.Value.Path)
+               select isMarked ? path : path with { Reader = WaitReport.Presume(path.Reader, isUrgent) },
+        ];
+    }
 
     /// <summary>Decides about a write of <paramref name="reader"/>. <paramref name="cycle"/> names the streams of an exhausted cycle.</summary>
     public CycleVerdict Decide(ulong reader, List<FullReceiver> receivers, TimeSpan now, out string? cycle)
@@ -83,20 +88,27 @@ internal sealed class WriteCycleCore(string stream, int bufferSize, long maxBuff
         cycle = null;
         foreach (var full in receivers)
         {
-            if (!_paths.TryGetValue((full.Receiver, reader), out var report) || now >= report.ExpiresAt)
+            // A presumed path may lend the reserve, but is no reason to fail a write.
+            var (path, isExhausted) = (FindPath(full, reader, now), IsExhausted(full, bufferSize, maxBufferedBytes));
+            if (path is null && (isExhausted || FindPath(full, WaitReport.Presume(reader, isUrgent: true), now) is null))
                 return CycleVerdict.Wait;
-            if (IsExhausted(full, bufferSize, maxBufferedBytes))
-                cycle ??= WaitReport.Extend(stream, report.Path).Streams + stream;
+            if (isExhausted && path is not null)
+                cycle ??= WaitReport.Extend(stream, path).Streams + stream;
         }
 
         return receivers.Count == 0 ? CycleVerdict.Wait : cycle is null ? CycleVerdict.UseReserve : CycleVerdict.Exhausted;
     }
 
+    /// <summary>Returns whether a <see cref="CycleProbeCore"/> may admit writes for a reader.</summary>
+    public bool MayBeOnCycle(ulong reader, List<FullReceiver> receivers, TimeSpan now) => receivers.Count > 0 && receivers.TrueForAll(full =>
+        !IsFullForTrials(full) && (FindPath(full, reader, now)
+            ?? FindPath(full, WaitReport.Presume(reader, isUrgent: true), now) ?? FindPath(full, WaitReport.Presume(reader, isUrgent: false), now)) is not null);
+
     /// <summary>
     /// Returns whether a write with an exhausted reserve fails now. Writes that follow a failure do not wait again, so that a reader which
     /// catches the error can empty the buffer at full speed.
     /// </summary>
-    /// <param name="stuckSince">When the write's reader last read a message or got the reserve.</param>
+    /// <param name="stuckSince">Since when the write has waited for the exhausted reserve.</param>
     /// <param name="now">Monotonic time.</param>
     public bool TryFail(TimeSpan stuckSince, TimeSpan now)
     {
@@ -105,6 +117,12 @@ internal sealed class WriteCycleCore(string stream, int bufferSize, long maxBuff
         _failsUntil = now + FailureDelay;
         return true;
     }
+
+    // Trials get half the reserve, so that they make no marked write fail.
+    private bool IsFullForTrials(FullReceiver full) => IsExhausted(full, bufferSize, maxBufferedBytes, share: 0.5);
+
+    private WaitPath? FindPath(FullReceiver full, ulong reader, TimeSpan now) =>
+        _paths.TryGetValue((full.Receiver, reader), out var report) && now < report.ExpiresAt ? report.Path : null;
 
     private void RemoveExpired(TimeSpan now)
     {

@@ -113,20 +113,62 @@ public sealed class LossTests : IDisposable
         _world.AssertAllInOrder(allowsRepeats: false);
     });
 
-    [Fact]
-    public void A_member_with_an_incompatible_type_never_blocks_the_other_consumers() => _world.Run(async () =>
+    [Theory]
+    [InlineData("type"), InlineData("key type"), InlineData("key name")]
+    public void Messages_that_the_only_member_cannot_read_wait_for_one_that_can_without_blocking_other_consumers(string mismatch) => _world.Run(async () =>
     {
-        await _world.ProduceAsync(new() { BufferSize = 20 });
-        var node = await _world.StartNodeAsync();
-        await node.Streams.Consume(Readings, new ConsumerOptions<Reading> { QueueFullMode = QueueFullMode.DropOldest }).When.Subscribed();
-        _ = node.Streams.ProcessAsync<TextReading>(Readings, static (_, _) => Task.CompletedTask, new() { Name = "alerts" });
+        await StartMismatchedMemberAsync(mismatch);
         for (var i = 0; i < 600; i++)
         {
             await _world.DelayAsync(0.1);
-            Assert.Equal(SendResult.Accepted, _world.Producer.TrySend(new Reading(0, i)));
+            Assert.True(_world.WriteAsync(1).IsCompletedSuccessfully);
         }
 
-        Assert.Contains(_world.Log.Lines, static line => line.Id == 3400);
+        var flush = _world.Producer.FlushAsync().AsTask();
+        await _world.DelayAsync(60);
+        Assert.False(flush.IsCompleted);
+        await _world.JoinAsync();
+        await flush;
+        _world.AssertAllInOrder(allowsRepeats: false);
+        Assert.DoesNotContain(_world.Log.Lines, static line => line.Id is 3400 or 3401);
+    });
+
+    [Theory]
+    [InlineData("type"), InlineData("key type"), InlineData("key name")]
+    public void Each_loss_fails_a_flush_while_a_member_with_another_type_asks_for_the_messages(string mismatch) => _world.Run(async () =>
+    {
+        var node = await StartMismatchedMemberAsync(mismatch);
+        var startedAt = _world.Now;
+        Assert.Equal(10, (await Assert.ThrowsAsync<MessagesLostException>(() => _world.WriteAndFlushAsync(10))).Count);
+        Assert.InRange((_world.Now - startedAt).TotalSeconds, 290, 302);
+        for (var i = 0; i < 600; i++)
+        {
+            await _world.DelayAsync(1);
+            Assert.Equal(2, (await Assert.ThrowsAsync<MessagesLostException>(() => _world.WriteAndFlushAsync(2))).Count);
+        }
+
+        Assert.InRange((_world.Now - startedAt).TotalSeconds, 890, 920);
+        await node.DisposeAsync();
+        await _world.DelayAsync(301);
+        await _world.WriteAndFlushAsync(1);
+    });
+
+    [Fact]
+    public void Writes_that_wait_often_but_briefly_are_not_reported_as_throttled() => _world.Run(async () =>
+    {
+        await _world.ProduceAsync(new() { BufferSize = 10 });
+        await _world.JoinAsync();
+        var (startedAt, waited) = (_world.Now, TimeSpan.Zero);
+        for (var i = 0; i < 600; i++)
+        {
+            var burstAt = _world.Now;
+            await _world.WriteAsync(15);
+            waited += _world.Now - burstAt;
+            await _world.DelayAsync(0.05);
+        }
+
+        Assert.InRange(waited / (_world.Now - startedAt), 0.001, 0.4);
+        Assert.DoesNotContain(_world.Log.Lines, static line => line.Id == 3402);
     });
 
     [Theory]
@@ -213,4 +255,19 @@ public sealed class LossTests : IDisposable
             Assert.InRange(_world.Gateway.Streams.GetSharedSubscriptions()[0].UnfinishedCount, 1, 100); // an invariant bounds the keys by this count
         }
     });
+
+    private async Task<Network> StartMismatchedMemberAsync(string mismatch)
+    {
+        await _world.ProduceAsync(new() { BufferSize = 20 });
+        await (await _world.StartNodeAsync()).Streams.Consume<Reading>(Readings, new() { QueueSize = 10_000 }).When.Subscribed();
+        var node = await _world.StartNodeAsync();
+        _ = mismatch == "key name"
+            ? node.Streams.ProcessAsync<Renamed>(Readings, static (_, _) => Task.CompletedTask, new() { Name = "alerts", Key = static r => r.Sensor })
+            : node.Streams.ProcessAsync<TextReading>(
+                Readings, static (_, _) => Task.CompletedTask, new() { Name = "alerts", Key = mismatch == "type" ? null : static r => r.Device });
+        await _world.DelayAsync(1);
+        return node;
+    }
+
+    public sealed record Renamed(int Sensor, int Number);
 }

@@ -124,6 +124,22 @@ public sealed class VacancyTests : IDisposable
         Assert.Equal((isKnown ? 90 : 0, 0), (_world.Handled.Count, _world.Sink.Reader.Count));
     });
 
+    [Fact]
+    public void A_flush_that_waits_for_a_removed_subscription_says_so_after_ten_seconds() => _world.Run(async () =>
+    {
+        await WatchAsync(waits: false);
+        await (await _world.JoinAsync()).LeaveAsync();
+        await _world.ProduceAsync();
+        var flush = _world.WriteAndFlushAsync(10);
+        await _world.DelayAsync(12);
+        Assert.Contains(_world.Log.Lines, static line => line.Text.Contains("removed on purpose, catch that exception", StringComparison.Ordinal));
+
+        await Assert.ThrowsAsync<MessagesLostException>(() => flush);
+        await _world.WriteAndFlushAsync(10);
+        await _world.DelayAsync(1);
+        Assert.Equal(20, _dashboardCount);
+    });
+
     [Theory]
     [InlineData(false), InlineData(true)]
     public void A_producer_does_not_wait_for_members_that_an_access_rule_excludes(bool isProducersRule) => _world.Run(async () =>

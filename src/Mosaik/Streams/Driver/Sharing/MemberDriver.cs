@@ -186,7 +186,6 @@ internal sealed partial class MemberDriver<T> : IMemberDriver
 
     private async Task RunWorkerAsync()
     {
-        _consumer.MarkCaller(); // for the handler's writes
         MemberCore<T>.Item? item = null;
         var outcome = MessageOutcome.Finished;
         var runsUntilClock = 0;
@@ -211,9 +210,11 @@ internal sealed partial class MemberDriver<T> : IMemberDriver
                 _tick.Set(); // the retry may be due before the next tick
             if (item is null)
                 break;
+            var scope = _consumer.MarkHandler();
             var attempt = AttemptAsync(item);
             runsUntilClock = attempt.IsCompleted ? runsUntilClock : 0;
             outcome = await attempt.ConfigureAwait(false);
+            scope?.End();
         }
 
         if (IsLeaving)

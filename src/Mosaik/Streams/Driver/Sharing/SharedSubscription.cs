@@ -57,23 +57,28 @@ internal sealed class SharedSubscription
     /// <summary>Whether a flush waits for this subscription, or a write has waited since the last check.</summary>
     public bool IsAwaited => _hasBlockedWrite || PendingFlushCount > 0;
 
+    /// <summary>Whether a write has been blocked, and the subscription has had no capacity since.</summary>
+    public bool IsThrottling => _throttling.ExhaustedAt is not null;
+
     /// <summary>The time at which losses that are not logged yet are due, or null if there are none.</summary>
     public TimeSpan? NextLogAt => _unloggedLosses.Count > 0 ? _loggedAt + LogInterval : null;
 
     /// <summary>Names what keeps the subscription from accepting a message, as a noun phrase.</summary>
     public string DescribeBlockers() => Describe([.. Core.Members.Where(Core.BlocksSenders)]);
 
-    public void OnWriteBlocked()
+    public void OnWriteBlocked(TimeSpan now)
     {
+        _throttling.Update(now, isWaiting: true);
         if (!_hasBlockedWrite)
             _blockers = [.. Core.Members.Where(Core.BlocksSenders)];
         _hasBlockedWrite = true;
     }
 
+    public void OnUnblocked(TimeSpan now) => _throttling.StopWaiting(now);
+
     /// <summary>Returns what has delayed the writes for most of the last ten seconds, or null. The driver calls it at each check.</summary>
     public string? UpdateThrottling(TimeSpan now)
     {
-        _throttling.Update(now, isWaiting: _hasBlockedWrite);
         _hasBlockedWrite = false;
         if (!(now >= _throttling.ExhaustedAt))
             return null;

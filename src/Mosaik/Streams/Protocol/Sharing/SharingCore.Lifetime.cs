@@ -23,12 +23,12 @@ internal sealed partial class SharingCore
 
     private TimeSpan _unusedSince;
     private TimeSpan? _unservedSince; // since when messages have waited for a member while the producer was online
-    private TimeSpan? _unservedBeforeLastMember;
+    private (TimeSpan? UnservedSince, bool IsAbandoning) _beforeMembers; // restored if the members refuse the producer
+    private TimeSpan? _refusedAt;
     private TimeSpan _lastProgressAt;
     private double _catchUpLimit; // the number of messages that the subscription may keep after a member has returned
     private bool _isStalled;
     private bool _isSilent; // it has members, but none of them answers
-    private bool _isUnproven = true; // no member has finished a message since the subscription was new or retired
     private bool _hasProvisionalRule;
 
     /// <summary>The payload bytes of the unfinished messages.</summary>
@@ -67,6 +67,9 @@ internal sealed partial class SharingCore
     /// <summary>Discards the messages of an expected subscription that turns out not to be this producer's. They are no loss.</summary>
     public void Dismiss() => AbandonAll(AbandonCause.RuleChanged);
 
+    /// <summary>Records that a member still wants the messages, but cannot take them with its type.</summary>
+    public void OnMismatch(TimeSpan now) => (_refusedAt, _unusedSince) = (now, now);
+
     /// <summary>Removes all members, and gives up all unfinished messages.</summary>
     public void Close()
     {
@@ -79,27 +82,30 @@ internal sealed partial class SharingCore
     {
         if (_members.Count == 1 || _isSilent)
             BeginCatchingUp();
-        (IsAbandoning, _unservedBeforeLastMember, _unservedSince) = (false, _unservedSince, null);
+        if (_members.Count == 1)
+            _beforeMembers = (_unservedSince, IsAbandoning);
+        (IsAbandoning, _unservedSince) = (false, null);
     }
 
     private void BeginCatchingUp() => (_isSilent, _catchUpLimit) = (false, Count > limits.BufferSize ? (double)Count + limits.BufferSize : 0);
 
     private void OnMemberGone(TimeSpan now) => (_unusedSince, _hasProvisionalRule) = (now, false);
 
-    /// <summary>A refused member keeps retrying. Its attempts must neither postpone the retirement, nor start a wait of their own.</summary>
-    private void OnMemberRefused(bool isOnline)
+    /// <summary>A refused member keeps retrying. Its attempts must neither postpone the retirement, nor end it.</summary>
+    private void OnMemberRefused(bool isOnline, TimeSpan now)
     {
+        OnMismatch(now);
         if (_members.Count > 0)
             return;
-        _unservedSince = _unservedBeforeLastMember;
-        if (_isUnproven && isOnline)
+        _unservedSince = _beforeMembers.UnservedSince;
+        if (_beforeMembers.IsAbandoning && isOnline)
             Retire();
     }
 
     /// <summary>Records that a member has finished a message.</summary>
     private void OnProgress(TimeSpan now)
     {
-        (_lastProgressAt, _isStalled, _isUnproven, _hasProvisionalRule, _unservedBeforeLastMember) = (now, false, false, false, null);
+        (_lastProgressAt, _isStalled, _hasProvisionalRule, _beforeMembers) = (now, false, false, default);
         if (_isSilent)
             BeginCatchingUp();
         _catchUpLimit = Count > limits.BufferSize ? _catchUpLimit - CatchUpShare : 0;
@@ -122,9 +128,16 @@ internal sealed partial class SharingCore
         _isStalled = now - OldestAcceptedAt >= limits.StallTimeout && now - _lastProgressAt >= limits.StallTimeout;
     }
 
-    /// <summary>Gives a new message up if the subscription cannot keep it, and returns whether it has. Such a message fails no flush.</summary>
-    private bool TryMiss(SharedFrame frame, ulong key)
+    /// <summary>Gives a new message up if the subscription cannot keep it, and returns whether it has.</summary>
+    private bool TryMiss(SharedFrame frame, ulong key, TimeSpan now)
     {
+        // A retired subscription may have been removed on purpose, so it fails further flushes only while a member asks for its messages.
+        if (IsAbandoning && now - _refusedAt < RetirementTime)
+        {
+            Abandon(_buffer.Add(frame, key, now), AbandonCause.NoMember);
+            return true;
+        }
+
         if (!IsAbandoning && !(limits.SkipsLagging && !HasRoomToHold && IsLagging(key)))
             return false;
         frame.AddReference();
@@ -134,7 +147,7 @@ internal sealed partial class SharingCore
 
     private void Retire()
     {
-        (IsAbandoning, _isUnproven) = (true, true);
+        IsAbandoning = true;
         AbandonAll(AbandonCause.NoMember);
     }
 

@@ -38,7 +38,7 @@ internal sealed partial class SharingCore
     /// <summary>Accepts a message that <see cref="Rule"/> has selected. The caller keeps its reference to the frame.</summary>
     public void Publish(SharedFrame frame, ulong key, TimeSpan now)
     {
-        if (TryMiss(frame, key))
+        if (TryMiss(frame, key, now))
             return;
         if (_active.Count < _members.Count) // a subscription that keeps up is rarely checked
             UpdateRests(now);

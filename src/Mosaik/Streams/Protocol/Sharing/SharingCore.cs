@@ -80,7 +80,7 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
         Fail(member, code: null);
         Rebalance();
         if (reason == CloseCode.NotAllowed)
-            OnMemberRefused(isOnline);
+            OnMemberRefused(isOnline, now);
     }
 
     /// <summary>Handles a frame from a member. Returns false if it violates the protocol, in which case the driver must close the link.</summary>

@@ -21,11 +21,18 @@ internal static class SharingHealth
         AbandonCause.TooManyDeliveries => ($"their member has failed in each of {SharingCore.MaxDeliveries} deliveries", "Check whether they crash the handler."),
         AbandonCause.NoMember => (
             "it has no member that can take them, and other consumers must not wait any longer",
-            "Start a member. To make writes wait instead, require the subscription in OnlineWhen."),
+            "Start a member with a matching type, unless the subscription was removed on purpose. To make writes wait instead, require it in OnlineWhen."),
         AbandonCause.Lagging => ("their member lags, and Lagging is Skip", "Raise Concurrency, or add members."),
         AbandonCause.RuleChanged => ("the filter of its new members does not select them", "Flush the producers before the filter changes."),
         _ => ("the producer has closed before they were finished", "Their members may still handle them. Call FlushAsync first, or allow more time to stop."),
     };
+
+    /// <summary>Explains what a flush waits for. A producer cannot tell a subscription that was removed on purpose from one whose members are down.</summary>
+    public static string DescribeFlush(SharingCore core, string stream, bool isOnline) =>
+        $"The shared subscription {core.Name} has not finished all messages of stream {stream}."
+        + (core.Members.Count > 0 ? "" : " It has no member that can take them, so start one.")
+        + (core.Members.Count > 0 || !isOnline ? "" : " Otherwise, the flush throws MessagesLostException once the messages have waited for five minutes. "
+            + "If the subscription was removed on purpose, catch that exception: the other consumers lose nothing, and later flushes succeed.");
 
     public static IEnumerable<Finding> Diagnose(SharedSubscriptionState state)
     {
@@ -37,7 +44,7 @@ internal static class SharingHealth
             var isHarmful = isDropping || state.Blocker is not null || state.OldestAge >= SharingCore.RetirementTime;
             yield return new Finding(
                 "subscription-without-members", isHarmful ? FindingLevel.Degraded : FindingLevel.Notice, $"The {subject} has no members.",
-                $"Its last member has stopped or failed. {state.UnfinishedCount} messages wait, and {state.AbandonedCount} were given up.",
+                $"Its last member has stopped, failed or has another message type. {state.UnfinishedCount} messages wait, and {state.AbandonedCount} were given up.",
                 isDropping ? "The subscription's messages are lost. The producer's UndeliveredSink gets them, if it has one."
                 : state.Blocker is not null ? "Its buffer is full, so writes wait for all consumers." : "The producer keeps its messages, and flushes wait for them.",
                 "Start a member. If the subscription is no longer needed, restart the producers once it has had no member for five minutes.");
