@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Azure;
+using Azure.Core.Pipeline;
 using Azure.Identity;
 using Azure.Storage.Blobs;
 using Azure.Storage.Blobs.Models;
@@ -11,6 +12,13 @@ namespace Mosaik.Backup.Azure;
 internal sealed class AzureBackupStore : BackupStore
 {
     private const string UrlFormat = "azure://ACCOUNT/CONTAINER/PATH", ConnectionStringVariable = "AZURE_STORAGE_CONNECTION_STRING";
+
+    // A backup often asks for objects that need not exist, and each status 404 would be a failed span in the application's traces.
+    private static readonly HttpClientTransport UntracedTransport = new(new HttpClient(
+        new SocketsHttpHandler { ActivityHeadersPropagator = null, AllowAutoRedirect = false, UseCookies = false, PooledConnectionLifetime = TimeSpan.FromMinutes(5) })
+    {
+        Timeout = Timeout.InfiniteTimeSpan,
+    });
 
     private readonly BlobContainerClient _container;
     private readonly string _prefix;
@@ -69,13 +77,13 @@ internal sealed class AzureBackupStore : BackupStore
 
     public override void Dispose()
     {
-        // The SDK's clients share one connection pool, and own no resources.
+        // The clients share one connection pool, and own no resources.
     }
 
     private static BlobServiceClient CreateClient(string account, Uri? endpoint)
     {
         // The caller retries with its own backoff, and one span per upload would flood the application's traces.
-        var options = new BlobClientOptions { Retry = { MaxRetries = 0 }, Diagnostics = { IsDistributedTracingEnabled = false } };
+        var options = new BlobClientOptions { Retry = { MaxRetries = 0 }, Diagnostics = { IsDistributedTracingEnabled = false }, Transport = UntracedTransport };
 
         // The application may use the variable for another account, which must not receive the backup.
         var connectionString = Environment.GetEnvironmentVariable(ConnectionStringVariable);

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using Amazon;
 using Amazon.Runtime;
+using Amazon.Runtime.Telemetry;
 using Amazon.S3;
 using Amazon.S3.Model;
 using Mosaik.Backups.Driver;
@@ -112,7 +113,7 @@ internal sealed class S3BackupStore : BackupStore
     private AmazonS3Client CreateClient()
     {
         // The caller retries with its own backoff. The SDK needs one retry to correct a signature for clock skew.
-        var config = new AmazonS3Config { MaxErrorRetry = 1 };
+        var config = new AmazonS3Config { MaxErrorRetry = 1, HttpClientFactory = new UntracedClients(), TelemetryProvider = new DefaultTelemetryProvider() };
         var region = _url.GetOption("region");
         if (_url.Endpoint is { } endpoint)
         {
@@ -129,5 +130,12 @@ internal sealed class S3BackupStore : BackupStore
         }
 
         return new AmazonS3Client(config);
+    }
+
+    // A backup often asks for objects that need not exist, and each status 404 would be a failed span in the application's traces.
+    private sealed class UntracedClients : HttpClientFactory
+    {
+        public override HttpClient CreateHttpClient(IClientConfig clientConfig) =>
+            new(new SocketsHttpHandler { ActivityHeadersPropagator = null, AllowAutoRedirect = false }) { Timeout = Timeout.InfiniteTimeSpan };
     }
 }

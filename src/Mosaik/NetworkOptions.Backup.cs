@@ -23,6 +23,13 @@ public sealed partial record NetworkOptions
     /// </summary>
     public string? RestoreFrom { get; init => field = SettingText.NullIfEmpty(value); }
 
+    /// <summary>
+    /// The name of the lost cluster whose <see cref="Backup"/> a restore takes over, as <c>mosaik backup list</c> shows it.
+    /// A cluster that is only cut off looks the same as a lost one, so such a restore is refused without the name. Each name is valid for
+    /// one restore. The default is null.
+    /// </summary>
+    public string? RestoreReplaces { get; init => field = SettingText.NullIfEmpty(value); }
+
     /// <summary>How far back the backup can be restored. The default is 7 days, and the minimum is 1 hour. The latest state never expires.</summary>
     public TimeSpan BackupRetention { get; init; } = TimeSpan.FromDays(7);
 
@@ -70,6 +77,7 @@ public sealed partial record NetworkOptions
         return AdjustBackup(new BackupSettings(backup, source, new ObjectCodec(BackupKey, PreviousBackupKey), BackupRetention, new BackupLimits())
         {
             Interval = BackupInterval,
+            RestoreReplaces = RestoreReplaces is null ? null : SettingText.Trim(RestoreReplaces),
         });
     }
 

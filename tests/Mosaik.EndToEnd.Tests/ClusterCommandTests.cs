@@ -60,6 +60,25 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         Assert.Equal(1, (await (await StartReplicaAsync("d")).Orders.GetAsync("x"))?.Value);
     }
 
+    [Fact]
+    public async Task A_recovery_that_cannot_reconcile_an_outbox_needs_consent()
+    {
+        _backup = new Uri(_root.CreateSubdirectory("backup").FullName).AbsoluteUri;
+        await File.WriteAllTextAsync(Path.Combine(_root.FullName, "backup", "mosaik-backup"), ""); // marks the backup's volume
+        foreach (var name in (string[])["a", "b", "c", "d", "e"])
+            await StartAsync(name, 5, hasDisk: false, [.. _nodes.Take(1).Select(static first => first.Local.Address.ToString())]);
+        var (orders, mails) = _nodes.ConvertAll(static node => (node.Collections.Table<int, int>("orders", LongTimeout), node.Jobs.WorkQueue<int>("mails")))[0];
+        await mails.When.Online();
+        await orders.TransactAsync(t => t.Enqueue(mails, 1));
+        await UntilAsync(() => mails.GetStatistics().Bytes > 0 && _nodes[0].Groups.Drivers.All(static group => group.Status.Current.IsVoterSetComplete)
+            && _nodes.Sum(static node => node.Groups.Context.Backup?.GetStatus(node.Groups.Drivers).Groups.Count(static group => group is { Lag.Ticks: 0, LastUploadAt: not null })) == 2);
+
+        _nodes[2..].ForEach(static node => node.Abort());
+        await UntilAsync(() => _nodes[..2].SelectMany(static node => node.Groups.Drivers).All(static group => group.Bonds.Count == 1 && group.Status.Current.Leader is null));
+        await RunAsync(1, "pass --ignore-outbox", "cluster", "recover", "--yes");
+        await RunAsync(0, "recovered 2 groups", "cluster", "recover", "--yes", "--ignore-outbox");
+    }
+
     [Theory, InlineData("older", "blue", false), InlineData("younger", "green", true), InlineData("green", "green", false)]
     public async Task A_second_bootstrap_is_reported_exported_and_resolved(string choice, string kept, bool hasDisks)
     {
@@ -130,6 +149,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         await mail.EnqueueAsync(2);
         await UntilBackedUpAsync();
         await InspectAsync(0, "\"group\":\"orders\"", "list", url, "--backup-key", BackupKey, "--json");
+        await InspectAsync(0, "-1\"}", "list", url, "--backup-key", BackupKey, "--json"); // the cluster's first name
         await InspectAsync(0, "is intact", "verify", url, "--backup-key", BackupKey);
         await InspectAsync(1, "BackupKey", "verify", url);
         await InspectAsync(1, "holds no backup", "list", url + "-mistyped");

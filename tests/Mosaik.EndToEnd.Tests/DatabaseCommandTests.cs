@@ -122,6 +122,7 @@ public sealed class DatabaseCommandTests : IAsyncDisposable
         await RunOfflineAsync(0, """{"key":1,"value":2}""", "backup", "export", url, "main/map");
         await RunOfflineAsync(1, "not a database", "backup", "export", url, "main/map/rows");
         await RunOfflineAsync(1, "DATABASE/TABLE", "backup", "export", url, "main");
+        await RunOfflineAsync(1, "the backup ends at", "backup", "export", url, "main/stock", "--to", $"{time.AddDays(1):O}");
         await RunOfflineAsync(1, "precedes the start", "backup", "export", url, "main/stock", "--to", "2020-01-01T00:00Z");
         await RunOfflineAsync(0, "exported 1 item", "backup", "export", url, "main/customers", PathOf("rows"), "--to", $"{time:O}");
         await RunAsync(0, "imported 1 item", "table", "import", "main/customers", PathOf("rows"));

@@ -37,7 +37,7 @@ internal static class BackupCommands
 
     public static Command Create() => new("backup", "Inspects a continuous backup, and restores a running cluster to a point in time.")
     {
-        Create("list", "Lists the periods to which each group can be restored. A period ends with its last write, whose state a later time restores too.", verifiesData: false),
+        Create("list", "Lists the periods to which each group can be restored, and the cluster's name for Mosaik:RestoreReplaces. A period ends with its last write.", verifiesData: false),
         Create("verify", "Downloads and checks the whole backup. Exits with 1 if an object is missing or damaged.", verifiesData: true),
         BackupRestoreCommand.Create(),
         BackupExportCommand.Create(),
@@ -58,16 +58,20 @@ internal static class BackupCommands
     private static async Task RunAsync(ParseResult parseResult, bool verifiesData, CancellationToken cancellation)
     {
         List<BackedUpGroup> groups = [];
+        var cluster = "-";
         await ReadAsync(parseResult, async reader =>
         {
             DateTimeOffset? since = parseResult.GetValue(Since) is { } text ? BackupLocation.ParseTime(text) : null;
             groups = await reader.DescribeAllAsync(new BackupQuery(verifiesData, parseResult.GetValue(Group), since), cancellation);
+            if (await reader.ReadOwnerAsync(cancellation) is { } owner)
+                cluster = $"{await reader.ReadNameAsync(owner, cancellation)}";
         }, cancellation);
         if (groups.Count == 0 && parseResult.GetValue(Group) is not null)
             throw new ToolException("the URL holds no backup of that group; omit --group to list the names");
         if (groups.Count == 0)
             throw new ToolException("the URL holds no backup; check the path, and check that the cluster has written data");
-        ClusterCommands.PrintTable(parseResult, ["group", "type", "from", "to", "bytes", "directory"], [.. groups.SelectMany(group => CreateRows(group, repeatsBytes: parseResult.GetValue(NodeOptions.Json)))]);
+        var rows = groups.SelectMany(group => CreateRows(group, repeatsBytes: parseResult.GetValue(NodeOptions.Json))).Select(row => (string[])[.. row, cluster]);
+        ClusterCommands.PrintTable(parseResult, ["group", "type", "from", "to", "bytes", "directory", "cluster"], [.. rows]);
         var stderr = parseResult.InvocationConfiguration.Error;
         foreach (var line in groups.SelectMany(static group => group.Problems.Select(problem => $"{group.Name}: {problem.Message}")))
             await stderr.WriteLineAsync(UntrustedText.SanitizeLine(line));

@@ -45,6 +45,7 @@ internal static class BackupExportCommand
         var decision = RestorePlanCore.Decide(new RestoreFacts(point, time?.ToUnixTimeMilliseconds(), MaxFeatureLevel: int.MaxValue)
         {
             BackupStartedAt = owner.CreatedAt,
+            BackupEndsAt = point?.Snapshot is not null && time is { } at ? await RestoreSurvey.FindEndAsync(reader, at, cancellation) : null,
             MayGapBeEmpty = point is { PrecedesGap: true } && await reader.HasLeaderChangedAfterAsync(point, cancellation),
         });
         if (decision.Action == RestoreAction.Refuse)

@@ -16,11 +16,17 @@ internal static class ClusterRecoverCommand
         Description = "Keeps the survivor's copy even if the continuous backup is newer or cannot be read.",
     };
 
+    private static readonly Option<bool> IgnoreOutboxOption = new("--ignore-outbox")
+    {
+        Description = "Recovers a work queue that cannot be compared with its tables. Jobs can be lost, or belong to lost transactions.",
+    };
+
     public static Command Create()
     {
         var command = ClusterCommands.Create(
             "recover", "Makes a running survivor the only voter of each group that has permanently lost its quorum. Acknowledged writes may be lost.", RunAsync);
         command.Options.Add(IgnoreBackupOption);
+        command.Options.Add(IgnoreOutboxOption);
         return command;
     }
 
@@ -42,6 +48,12 @@ internal static class ClusterRecoverCommand
         // The backup's refusal concerns the whole cluster: an idle group must not be taken from voters that are still running.
         if (recoveries.Exists(static recovery => recovery.BackupRefusal is not null))
             throw new ToolException("the backup may have writes that the survivors lack, so nothing was changed; correct the cause, or pass --ignore-backup to lose those writes");
+        if (!context.ParseResult.GetValue(IgnoreOutboxOption) && recoveries.Exists(static recovery => recovery.Backup is { DiscardsOutboxJobs: true }))
+        {
+            throw new ToolException("a work queue cannot be compared with its tables, so nothing was changed; if several voters have survived, "
+                + "stop all except the one with the longest logs; otherwise use Mosaik:RestoreFrom, or pass --ignore-outbox to accept lost or extra jobs");
+        }
+
         await ClusterCommands.ConfirmAsync(context.ParseResult, ListRisks(session, recoverableGroups), cancellation);
 
         // Plan again, because missing voters may have come back while the confirmation prompt was open.

@@ -173,6 +173,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             WaitForPeers = settings.WaitForPeers,
             Backup = settings.Backup,
             RestoreFrom = settings.RestoreFrom,
+            RestoreReplaces = settings.RestoreReplaces,
             BackupKey = settings.BackupKey,
             PreviousBackupKey = settings.PreviousBackupKey,
             MemoryQuota = settings.MemoryQuota,

@@ -15,7 +15,7 @@ internal sealed class NodeSettings(SettingsSection section)
     [
         "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Host", "Format", "Reach", "Mdns", "DhtNodes",
         "Relays", "RelayToken", "RelayOnly", "ClusterId", "MemoryQuota", "DiskQuota",
-        "Backup", "RestoreFrom", "BackupRetention", "BackupInterval", "BackupKey", "PreviousBackupKey",
+        "Backup", "RestoreFrom", "RestoreReplaces", "BackupRetention", "BackupInterval", "BackupKey", "PreviousBackupKey",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
         "Groups", "Collections", "Locks", "Networks", "Allow", "PrometheusEndpoint", "QuorumHoldTime", "RustCompatible", "WaitForPeers",
     ];
@@ -84,6 +84,9 @@ internal sealed class NodeSettings(SettingsSection section)
 
     /// <summary>The URL of the backup from which a cluster without data is restored. See docs/operations/restore.md#restoring-a-cluster.</summary>
     public string? RestoreFrom { get; } = section.GetValue<string?>(nameof(RestoreFrom), SettingText.Read, null);
+
+    /// <summary>The name of the lost cluster whose backup a restore takes over. See docs/operations/restore.md#naming-the-lost-cluster.</summary>
+    public string? RestoreReplaces { get; } = section.GetValue<string?>(nameof(RestoreReplaces), SettingText.Read, null);
 
     /// <summary>A random secret of at least 32 characters that encrypts the backup. By default, the backup is not encrypted.</summary>
     public string? BackupKey { get; } = section.GetValue<string?>(nameof(BackupKey), SettingText.Read, null);

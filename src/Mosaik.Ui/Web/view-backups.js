@@ -50,6 +50,6 @@ function renderRestorePoints() {
   const columns = [{ title: 'Group', cell: group => renderName(group) }, { title: 'Restorable times', class: 'wide', cell: renderRanges }, createNumberColumn('Size', 'bytes', formatBytes)];
   return [
     renderTable({ id: 'restore-list', rows: backupListing.groups, columns, empty: 'The store contains no backup yet.' }),
-    h('footer.muted', 'Restore a running cluster with ', h('code', 'mosaik backup restore'), ', and a lost cluster with the setting ', h('code', 'Mosaik:RestoreFrom'), '.'),
+    h('footer.muted', 'Restore a running cluster with ', h('code', 'mosaik backup restore'), ', and a lost cluster with the settings ', h('code', 'Mosaik:RestoreFrom'), ' and ', h('code', 'Mosaik:RestoreReplaces'), '.'),
   ];
 }

@@ -184,7 +184,7 @@ public sealed class SqlOutboxTests : IDisposable
             await SaveAsync(db, 3);
             Assert.Empty(db.Set<Dictionary<string, object>>("MosaikOutbox"));
             await WaitAsync(30); // the restored queue may assign a job to the crashed worker until its lease expires
-        }, options with { RestoreFrom = options.Backup });
+        }, options.Restoring());
         Assert.Equal([1, 2, 3], _handled.Order());
     }, TimeSpan.FromMinutes(10));
 

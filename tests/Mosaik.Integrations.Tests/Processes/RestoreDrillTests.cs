@@ -38,7 +38,7 @@ public sealed class RestoreDrillTests(ITestOutputHelper output) : IDisposable
         {
             var (acknowledged, backedUpAt, killedAt) = await WriteAndKillAsync(counts, TimeSpan.FromMilliseconds(round * 370 % 1000));
             Directory.Delete(Volumes, recursive: true);
-            await StartAsync($"Mosaik:RestoreFrom={Url}");
+            await StartAsync($"Mosaik:RestoreFrom={Url}", $"Mosaik:RestoreReplaces={await ReadNameAsync()}");
             for (var i = 0; i < Kinds.Length; i++)
             {
                 // Reading the queue completes its jobs, so the jobs of earlier rounds must not return.
@@ -82,6 +82,13 @@ public sealed class RestoreDrillTests(ITestOutputHelper output) : IDisposable
 
         foreach (var url in await Task.WhenAll(_replicas.Select(static replica => replica.Url)))
             await BusyMachine.UntilAsync(async () => await SucceedsAsync($"{url}/ready") && await SucceedsAsync($"{url}/state"));
+    }
+
+    private async Task<ClusterName> ReadNameAsync()
+    {
+        using var store = BackupClient.Open(BackupLocation.Parse(Url), BackupKey, null);
+        var reader = new BackupReader(store);
+        return await reader.ReadNameAsync(Assert.IsType<BackupOwner>(await reader.ReadOwnerAsync(default)), default);
     }
 
     private async Task<bool> SucceedsAsync(string url)

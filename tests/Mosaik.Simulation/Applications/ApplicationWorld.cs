@@ -82,6 +82,7 @@ internal sealed partial class ApplicationWorld : NodeWorld
                 Policy = new() { SkipsBaselineLevels = _startsAtLevelOne },
                 Backup = Url,
                 RestoreFrom = restoreFrom,
+                RestoreReplaces = restoreFrom is null ? null : LostCluster.FindName(_store.Objects),
                 MemoryQuota = "1MiB",
                 TimeProvider = clock,
                 ShutdownTimeout = TimeSpan.FromSeconds(30),

@@ -86,7 +86,7 @@ internal sealed class BackupWorld : NodeWorld
     }
 
     /// <summary>Starts a node that has the current settings, but opens no group.</summary>
-    public Task<Network> StartServiceAsync(string name) => StartNodeAsync(name, Settings with { AdjustBackup = AdjustBackup }, []);
+    public Task<Network> StartServiceAsync(string name) => StartNodeAsync(name, Settings with { RestoreReplaces = FindReplacedCluster(), AdjustBackup = AdjustBackup }, []);
 
     public async Task StartPodAsync(List<BackupPod> cluster, NodeDisk? volume = null)
     {
@@ -95,6 +95,7 @@ internal sealed class BackupWorld : NodeWorld
         var node = await StartNodeAsync($"n{_starts}", Settings with
         {
             DefaultName = $"n{_starts}",
+            RestoreReplaces = FindReplacedCluster(),
             BindAddresses = [new IPEndPoint(address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. cluster.Select(static pod => pod.Address).Append(address).Distinct()]),
@@ -219,6 +220,9 @@ internal sealed class BackupWorld : NodeWorld
     protected override Task RunAsync() => _script(this);
 
     protected override string Describe() => $"{_script.Method.Name} {Kind} volumes {HasVolumes}" + string.Concat(_running.Select(static pod => $"\n    {pod}"));
+
+    // The operator names the cluster even if it is running, so that the scripts reach the checks which follow that of the name.
+    private string? FindReplacedCluster() => Settings.RestoreFrom is null ? null : LostCluster.FindName((Settings.Backup == MainUrl ? Store : OtherStore).Objects);
 
     private BackupSettings AdjustBackup(BackupSettings settings) => settings with
     {

@@ -65,9 +65,8 @@ internal static class RestoreCommitScenarios
         var shop = await Shop.StartAsync(world);
         var slowPrefix = shop.GetUploadPrefix("main");
         store.IsDown = name => IsObjectBelow(name, slowPrefix);
-        await world.ExpectReadyAsync(shop.Pods);
         await world.PassAsync(280);
-        world.Require(!IsCommitted(store), Late, "the database has no snapshot");
+        world.Require(!IsCommitted(store) && !shop.Pods.Exists(static pod => pod.IsReady), Late, "the database has no snapshot");
         await world.EventuallyAsync(() => IsCommitted(store), Kept, "the commit no longer waits");
         await world.StopAsync(shop.Pods, crashes: true);
         store.IsDown = static _ => false;

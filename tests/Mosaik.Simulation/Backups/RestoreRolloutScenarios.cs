@@ -126,11 +126,12 @@ internal static class RestoreRolloutScenarios
         var added = cluster.ConvertAll(Open);
         await world.UntilAsync(() => world.Restorers.Count > 0, 60, OneIsEnough, "the backup is loaded", TimeSpan.FromMilliseconds(1));
         world.Store.IsDown = static name => name.Contains("/00000002/", StringComparison.Ordinal);
-        await world.ExpectReadyAsync(cluster);
-        await world.EventuallyAsync(() => cluster.TrueForAll(static pod => pod.Node.Groups.Drivers.All(static group => group.Status.Current.IsVoterSetComplete)), OneIsEnough, "the new group has started");
+        await world.EventuallyAsync(
+            () => cluster.TrueForAll(static pod => pod.Node.Groups.Drivers.All(static group => group.Status.Current.Core.IsVoterSetComplete)), OneIsEnough, "both groups have started");
         await world.StopAsync([cluster[2]], crashes: true);
         cluster.RemoveAt(2);
         world.Store.IsDown = static _ => false;
+        await world.EventuallyAsync(() => cluster.TrueForAll(static pod => pod.IsReady), OneIsEnough, "the other pods commit the restore");
         await world.PassAsync(10);
         var state = await world.WriteAsync(cluster);
         await added[0].SetAsync(1, 1);

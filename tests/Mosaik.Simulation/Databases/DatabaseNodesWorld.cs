@@ -113,6 +113,7 @@ internal sealed partial class DatabaseNodesWorld : NodeWorld
         {
             Replicas = _replicas,
             DefaultName = $"n{_starts}",
+            RestoreReplaces = _settings.RestoreFrom is null ? null : LostCluster.FindName(_store.Objects),
             BindAddresses = [new IPEndPoint(address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. _pods.Select(static pod => pod.Address).Union([address])]),

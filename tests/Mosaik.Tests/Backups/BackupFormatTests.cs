@@ -75,7 +75,7 @@ public sealed class BackupFormatTests : IDisposable
         foreach (var source in (string[])[$"{Url}@{time}", Url])
         {
             await node.DisposeAsync();
-            node = await StartAsync(options => options with { Backup = Url, RestoreFrom = source });
+            node = await StartAsync(options => (options with { Backup = Url }).Restoring(source));
             var (early, late) = (node.Collections.Map<int, int>("early"), node.Collections.Map<int, int>("late"));
             await _world.UntilAsync(() => node.CheckReadiness().IsReady, 60, "the node is ready");
             Assert.Equal((1, 0), (early.Count, late.Count));
@@ -87,27 +87,27 @@ public sealed class BackupFormatTests : IDisposable
     {
         // The clock of each world starts at the same time.
         List<ulong> revisions = [];
-        string? source = null;
+        var (source, restoreTime) = (default(string), default(DateTimeOffset));
         foreach (var seconds in (int[])[0, 600, 60, 60])
         {
             using var world = new GroupWorld();
             world.Run(async () =>
             {
                 await world.DelayAsync(seconds);
-                await using var node = await world.Discovery.StartAsync(configure: options => options with
+                await using var node = await world.Discovery.StartAsync(configure: options =>
                 {
-                    Replicas = 1,
-                    Backup = Url,
-                    RestoreFrom = source,
-                    Random = new SimulationRandom((ulong)revisions.Count),
+                    options = options with { Replicas = 1, Backup = Url, Random = new SimulationRandom((ulong)revisions.Count) };
+                    return source is null ? options : options.Restoring(source);
                 });
                 var table = node.Collections.Table<int, int>("table");
                 await world.UntilAsync(() => node.CheckReadiness().IsReady, 60, "the node is ready");
                 revisions.Add((await table.SetAsync(1, revisions.Count)).Value);
+                await world.DelayAsync(source is null ? 10 : 2);
+                await table.SetAsync(2, 0);
                 await world.DelayAsync(2);
 
                 // Each restore returns to the first history. The times differ, because a setting acts only once.
-                var restoreTime = world.Time.GetUtcNow().AddSeconds(20 + revisions.Count - seconds);
+                restoreTime = source is null ? world.Time.GetUtcNow().AddSeconds(-10) : restoreTime.AddSeconds(1);
                 source = $"{Url}@{BackupLocation.FormatTime(restoreTime.ToUnixTimeMilliseconds())}";
             });
         }

@@ -39,7 +39,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         await WaitAsync();
         await node.DisposeAsync();
 
-        node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
+        node = await _world.StartAsync("shop", Options.Restoring());
         var changed = node.Groups.Join(StoredWorld.Key, new Tally(changesSignature ? "v2" : "v1"), options with { RepeatableCalls = !changesSignature });
         await WaitAsync();
         Assert.False(changed.IsOnline);
@@ -65,7 +65,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         {
             await WaitAsync();
             await node.DisposeAsync();
-            node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
+            node = await _world.StartAsync("shop", Options.Restoring());
             var group = node.Groups.Join(StoredWorld.Key, new TypedTally("v2"), options with { Migration = declaration });
             await WaitAsync();
             Assert.True(group.IsOnline && node.CheckReadiness().IsReady, $"{node.CheckReadiness()}");
@@ -194,7 +194,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         {
             await WaitAsync();
             await node.DisposeAsync();
-            node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
+            node = await _world.StartAsync("shop", Options.Restoring());
         }
     });
 
@@ -207,7 +207,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         await WaitAsync();
         await node.DisposeAsync();
 
-        node = await _world.StartAsync("shop", options with { RestoreFrom = options.Backup });
+        node = await _world.StartAsync("shop", isRestored ? options.Restoring() : options);
         var table = node.Collections.Table<int, Account>("unrelated");
         await WaitAsync();
         Assert.Matches("has a database that no running node has opened.*AllowEmptyStart", $"{node.CheckReadiness()}");
@@ -232,7 +232,7 @@ public sealed class ChangedDefinitionBackupTests : IDisposable
         await WaitAsync();
         await node.DisposeAsync();
 
-        node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
+        node = await _world.StartAsync("shop", Options.Restoring());
         var (neighbor, table) = (OpenTable("neighbor", migration: null), OpenTable("new", migration: null));
         await WaitAsync();
         Assert.Single(neighbor);

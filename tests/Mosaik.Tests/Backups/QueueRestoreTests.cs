@@ -32,7 +32,7 @@ public sealed class QueueRestoreTests : IDisposable
         await LoseClusterAsync(lagging, lastUploadAt, takesSnapshots, idleSeconds: 0, isDatabase);
 
         // The table starts a new epoch before the queue is restored.
-        var node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
+        var node = await _world.StartAsync("shop", Options.Restoring());
         var orders = OpenOrders(node, isDatabase);
         await orders.When.Online();
         await WaitAsync(5);
@@ -55,7 +55,7 @@ public sealed class QueueRestoreTests : IDisposable
     public void A_queue_reports_a_table_that_is_too_far_behind_and_keeps_its_jobs() => _world.Run(async () =>
     {
         await LoseClusterAsync("orders", 60, takesSnapshots: false, idleSeconds: 400);
-        var node = await _world.StartAsync("shop", Options with { RestoreFrom = Options.Backup });
+        var node = await _world.StartAsync("shop", Options.Restoring());
         StartWorker(node);
         await WaitAsync(30);
         Assert.Contains(-2, _runs);
@@ -129,7 +129,7 @@ public sealed class QueueRestoreTests : IDisposable
         await WaitAsync(10);
         Array.ForEach(oldNodes, _world.Crash);
 
-        var nodes = await StartClusterAsync("shop", Options with { RestoreFrom = Options.Backup });
+        var nodes = await StartClusterAsync("shop", Options.Restoring());
         var queues = Array.ConvertAll(nodes, static node => node.Jobs.WorkQueue<int>("mails"));
         while (!Array.Exists(queues, static queue => queue.GetStatistics().Bytes > 0))
             await WaitAsync(0.001);
@@ -202,6 +202,24 @@ public sealed class QueueRestoreTests : IDisposable
         await WaitAsync(0.1); // the job has reached the queue, but not the backup
         var plan = await restore.PlanAsync(selected, time, isAll: false, default);
         Assert.Equal(hasTable, plan.Refusal is not null);
+    });
+
+    [Fact]
+    public void A_recovery_reports_that_it_cannot_reconcile_a_queue_until_one_survivor_is_left() => _world.Run(async () =>
+    {
+        var nodes = await Task.WhenAll(Enumerable.Range(0, 5).Select(_ => _world.StartAsync("shop", Options with { Replicas = 5 })));
+        var tables = Array.ConvertAll(nodes, static node => node.Collections.Table<int, int>("orders"));
+        var queues = Array.ConvertAll(nodes, static node => node.Jobs.WorkQueue<int>("mails"));
+        await tables[0].TransactAsync(t => t.Enqueue(queues[0], 1));
+        var client = new ClusterClient((await _world.StartAsync("shop", new NetworkOptions())).Local, static _ => null);
+        await WaitAsync(10);
+        foreach (var lost in (Network[][])[nodes[2..], [nodes[1]]])
+        {
+            Array.ForEach(lost, _world.Crash);
+            await WaitAsync(60);
+            var (plan, _) = await client.PlanRecoveryAsync(MemberReports.Create(queues[0].Driver.Group.Driver), default);
+            Assert.Equal(lost.Length > 1, plan?.DiscardsOutboxJobs);
+        }
     });
 
     private static Table<int, int> OpenOrders(Network node, bool isDatabase) =>

@@ -52,7 +52,7 @@ public sealed class DatabaseReleaseTests : IDisposable
         {
             await SettleAsync();
             await node.DisposeAsync();
-            node = await _world.StartAsync("databases", options with { RestoreFrom = options.Backup });
+            node = await _world.StartAsync("databases", options.Restoring());
             old = await DeployAsync<User>(node, "a");
             last = (long)old.ReadState().SkippedTo;
         }
@@ -135,7 +135,7 @@ public sealed class DatabaseReleaseTests : IDisposable
         await (await DeployAsync<User>(node, "users")).Rows.SetAsync(1, new("a"));
         await SettleAsync();
         await node.DisposeAsync();
-        node = await _world.StartAsync("databases", options with { RestoreFrom = options.Backup });
+        node = await _world.StartAsync("databases", options.Restoring());
         await AssertRefusedAsync(node, await DeployAsync<User>(node, "people"));
         Assert.Single((await DeployAsync<User>(node, "people", From("users"))).Rows);
     });

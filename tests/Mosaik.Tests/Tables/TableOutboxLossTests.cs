@@ -39,7 +39,7 @@ public sealed class TableOutboxLossTests : IDisposable
         for (var id = 0; id < 10; id++)
             await OrderAsync(orders, mails, id);
         await WaitAsync(10);
-        options = options with { RestoreFrom = $"{options.Backup}@{_world.Time.GetUtcNow().UtcDateTime:O}" };
+        var source = $"{options.Backup}@{_world.Time.GetUtcNow().UtcDateTime:O}";
         await WaitAsync(10);
         for (var id = 10; id < 20; id++)
             await OrderAsync(orders, mails, id);
@@ -47,13 +47,13 @@ public sealed class TableOutboxLossTests : IDisposable
         await LoseAsync(nodes);
 
         var uploaded = CountUploads();
-        (nodes, _, _) = await StartAsync(options);
+        (nodes, _, _) = await StartAsync(options.Restoring(source));
         while (CountUploads() == uploaded)
             await WaitAsync(0.05);
         await WaitAsync(secondsAfterUpload);
         await LoseAsync(nodes);
 
-        (nodes, orders, mails) = await StartAsync(options);
+        (nodes, orders, mails) = await StartAsync(options.Restoring(source));
         await WaitAsync(180);
         Assert.All(nodes, static node => Assert.True(node.CheckReadiness().IsReady, $"{node.CheckReadiness()}"));
         await ProcessAsync(mails);

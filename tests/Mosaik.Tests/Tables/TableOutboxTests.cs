@@ -184,7 +184,7 @@ public sealed class TableOutboxTests : IDisposable
         await CommitAsync("late");
         _world.Crash(node);
 
-        node = await _world.StartAsync("shop", new() { Replicas = 1, Backup = url, RestoreFrom = source });
+        node = await _world.StartAsync("shop", new NetworkOptions { Replicas = 1, Backup = url }.Restoring(source));
         (orders, mails) = (node.Collections.Table<int, int>("orders"), Process(node.Jobs.WorkQueue<string>("mails")));
         await mails.When.Online();
         await mails.ResumeAsync();

@@ -92,7 +92,7 @@ public sealed class TransactOnceTests : IDisposable
             await FailOnceAsync(second, copy);
             await second.DisposeAsync();
             await first.DisposeAsync();
-            (first, shop) = await StartAsync(options with { RestoreFrom = options.Backup });
+            (first, shop) = await StartAsync(options.Restoring());
             await FailOnceAsync(first, shop);
             Assert.Equal([true, false, false], results);
             await first.DisposeAsync();

@@ -6,6 +6,7 @@ using System.Text.Json;
 using Mosaik.Backups.Driver;
 using Mosaik.Bench.Contracts;
 using Mosaik.Groups;
+using Mosaik.Tests;
 
 namespace Mosaik.Bench.Workloads.Tables;
 
@@ -53,13 +54,8 @@ internal sealed record CapacityBench(int HeapMiB, int PayloadMiB, int ValueBytes
         await File.WriteAllTextAsync(Path.Combine(directory, "mosaik-backup"), ""); // marks the backup's volume
         if (phase == "restore")
             Directory.Delete(data, recursive: true);
-        await using var network = await OpenNode.StartAsync("bench", new NetworkOptions
-        {
-            DataDirectory = data,
-            BindAddresses = [new(IPAddress.Loopback, 0)],
-            Backup = phase is "backup" or "restore" ? backup : null,
-            RestoreFrom = phase == "restore" ? backup : null,
-        });
+        var options = new NetworkOptions { DataDirectory = data, BindAddresses = [new(IPAddress.Loopback, 0)], Backup = phase is "backup" or "restore" ? backup : null };
+        await using var network = await OpenNode.StartAsync("bench", phase == "restore" ? options.Restoring() : options);
         var table = network.Collections.Table<int, string>("bench", new() { Safety = Safety.Majority(1) });
         if (phase == "fill")
         {

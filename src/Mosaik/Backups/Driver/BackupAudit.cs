@@ -12,7 +12,8 @@ namespace Mosaik.Backups.Driver;
 /// release, or writes to a directory that only the leader can see.
 /// </summary>
 /// <remarks>
-/// <para><see cref="ScheduleCheck"/> takes one committed write as a sample, waits a minute, and polls the backup store until it appears.</para>
+/// <para><see cref="ScheduleCheck"/> takes the newest committed write as a sample, waits a minute, and polls the backup store until it appears.
+/// A missing sample is recorded in the store, where the group would otherwise look idle to a restore.</para>
 /// <para><see cref="StartReadTest"/> only tests that this node can read the store at all.</para>
 /// <para><see cref="ProveAsync"/> runs on any member before an early snapshot replaces its log.</para>
 /// </remarks>
@@ -28,8 +29,6 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 
     /// <summary>The commit time of the sampled write that is missing from the store, or null if none is missing. Thread-safe.</summary>
     public TimeSpan? BehindSince => _overdueSample?.CommittedAt;
-
-    public bool CanScheduleCheck => _nextSample is null;
 
     /// <summary>The error of the last read by <see cref="StartReadTest"/>, or null once a read has succeeded. Thread-safe.</summary>
     public BackupException? ReadTestError { get; private set; }
@@ -51,7 +50,9 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     /// </summary>
     public void ScheduleCheck(GroupHistory history, ulong index)
     {
-        _nextSample = new Sample(history, index, group.Context.Now);
+        if (_nextSample?.History.Id != history.Id)
+            _nextSample = new Sample(history, group.Context.Now, group.UnixTimeMs);
+        _nextSample.Index = index;
         StartNextCheck();
     }
 
@@ -135,7 +136,16 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         try
         {
-            return await FindEndAsync(sample.History, sample.Index, group.StopToken).ConfigureAwait(false) >= sample.Index;
+            if (await FindEndAsync(sample.History, sample.Index, group.StopToken).ConfigureAwait(false) >= sample.Index)
+                return true;
+            if (!sample.IsRecorded && (await reader.ReadIndexAsync(group.GroupDirectory, group.StopToken).ConfigureAwait(false)).FindEpoch(sample.History) is { } epoch)
+            {
+                var name = BackupNames.GetMissingName(epoch.Name, sample.Index, sample.UnixTimeMs);
+                await reader.Client.UnencryptedClient.WriteAsync(name, body: default, group.StopToken).ConfigureAwait(false);
+                sample.IsRecorded = true;
+            }
+
+            return false;
         }
         catch (BackupException error)
         {
@@ -162,5 +172,11 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
         return endIndex;
     }
 
-    private sealed record Sample(GroupHistory History, ulong Index, TimeSpan CommittedAt);
+    /// <summary>The writes between the starts of two checks. The times are those of the first write, and the index is that of the last.</summary>
+    private sealed record Sample(GroupHistory History, TimeSpan CommittedAt, long UnixTimeMs)
+    {
+        public ulong Index { get; set; }
+
+        public bool IsRecorded { get; set; }
+    }
 }

@@ -21,6 +21,9 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
     /// <summary>Decides whether to retry a request after its third or a later failure. If null, the third failure is thrown.</summary>
     public Func<BackupException, bool>? ShouldRetry { get; init; }
 
+    /// <summary>If set, the first attempt of a request gets this time, the second twice as much, and later ones the normal time.</summary>
+    public TimeSpan? FirstTimeout { get; init; }
+
     /// <summary>A client for the same store, for metadata objects that are stored without encryption.</summary>
     public BackupClient UnencryptedClient => this with { Codec = ObjectCodec.Plaintext };
 
@@ -131,7 +134,8 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
         var delay = FirstRetryDelay;
         for (var attempt = 1; ; attempt++)
         {
-            using (var deadline = new Deadline(Time, timeout, "A request to the backup store", null, stallTimeout, cancellationToken))
+            var attemptTimeout = attempt < MinAttemptsBeforeFailing && FirstTimeout is { } first ? first * attempt : timeout;
+            using (var deadline = new Deadline(Time, attemptTimeout, "A request to the backup store", null, stallTimeout, cancellationToken))
             {
                 try
                 {

@@ -14,8 +14,8 @@ internal static partial class BackupLog
     public static partial void Incomplete(ILogger logger, GroupId group, TimeSpan lag);
 
     [LoggerMessage(9251, LogLevel.Warning,
-        "Group {Group:N}: the restore was repeated, because all data was lost again before the earlier attempt was committed. The writes of that "
-        + "attempt are discarded in all groups. Repeat them if they are needed.",
+        "Group {Group:N}: the restore was repeated, because all data was lost again before the earlier attempt was committed. That attempt has "
+        + "accepted no writes, unless it ran version 0.3 or earlier.",
         EventName = "BackupRestoreRepeated")]
     public static partial void RestoreRepeated(ILogger logger, GroupId group);
 

@@ -44,6 +44,9 @@ internal sealed partial class BackupReader(BackupClient client)
         return owner with { ClusterIds = [.. owner.ClusterIds.Union(addedIds.OfType<Guid>())] };
     }
 
+    public async Task<ClusterName> ReadNameAsync(BackupOwner owner, CancellationToken cancellationToken) =>
+        new(owner.Id, (await client.ListAsync(ClusterName.RetiredPrefix, cancellationToken).ConfigureAwait(false)).Count + 1);
+
     /// <summary>Returns the commit of a restore of all groups, or null if the restore was not committed.</summary>
     public async Task<RestoreCommit?> ReadCommitAsync(ulong restoreId, CancellationToken cancellationToken)
     {
@@ -225,8 +228,8 @@ internal sealed partial class BackupReader(BackupClient client)
         // A committed restore of all groups also applies to a group that had not uploaded its restored state yet.
         foreach (var rollback in index.Rollbacks.Where(rollback => rollback.Epoch >= candidate.Epoch.Number && rollback.TargetTime < maxTime).Reverse())
         {
-            if ((await ReadCommitAsync(rollback.RestoreId, cancellationToken).ConfigureAwait(false))?.Time <= maxTime)
-                return await PlanAsync(directory, rollback.TargetTime, cancellationToken).ConfigureAwait(false);
+            if (await ReadCommitAsync(rollback.RestoreId, cancellationToken).ConfigureAwait(false) is { } commit && commit.Time <= maxTime)
+                return await PlanAsync(directory, rollback.TargetTime, cancellationToken).ConfigureAwait(false) is { } target ? target with { EndTime = commit.Time } : null;
         }
 
         // A wrong clock may have dated the candidate, so the search for a requested time starts at least one snapshot earlier.
@@ -257,6 +260,8 @@ internal sealed partial class BackupReader(BackupClient client)
         return point with
         {
             Time = Math.Min(maxTime, endTime),
+            EndTime = storedLogs.Select(static log => log.LastTime).Concat(snapshots.Select(static s => s.Time)).Max(),
+            MissingSince = index.FindMissingTime(point.Epoch.Name, afterIndex: Math.Max(snapshots[^1].Index, storedLogs.LastOrDefault()?.LastIndex ?? 0)),
             MinIndex = timeline.MinIndex,
             Logs = requiredLogs,
             PrecedesGap = precedesGap,
@@ -289,7 +294,7 @@ internal sealed partial class BackupReader(BackupClient client)
             var history = firstEpoch.Record.History;
             var tracksFirstWrite = history.CreatedAt > 0; // false for a group that an older release created
             if (tracksFirstWrite && (history.AwaitsFirstWrite || maxTime < history.FirstWriteAt + MaxLagMs))
-                return new RestorePoint(index, firstEpoch, Math.Min(maxTime, firstEpoch.Record.CreatedAt));
+                return new RestorePoint(index, firstEpoch, Math.Min(maxTime, firstEpoch.Record.CreatedAt)) { EndTime = firstEpoch.Record.CreatedAt };
         }
 
         var prefix = BackupNames.GetIndexPrefix(index.GroupDirectory);

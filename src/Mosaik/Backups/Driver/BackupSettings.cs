@@ -5,6 +5,9 @@ namespace Mosaik.Backups.Driver;
 /// <summary>The validated backup options of a node.</summary>
 internal sealed record BackupSettings(BackupLocation? Backup, BackupLocation? RestoreFrom, ObjectCodec Codec, TimeSpan Retention, BackupLimits Limits)
 {
+    /// <summary>The <see cref="ClusterName"/> that the operator has given, or null.</summary>
+    public string? RestoreReplaces { get; init; }
+
     /// <inheritdoc cref="UploadCore.Interval"/>
     public TimeSpan Interval { get; init; } = UploadCore.MinInterval;
 

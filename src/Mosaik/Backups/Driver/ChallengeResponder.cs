@@ -12,7 +12,7 @@ internal sealed class ChallengeResponder(NetworkGroups groups, BackupReader dest
 {
     private static readonly TimeSpan LeadershipInterval = TimeSpan.FromSeconds(1);
 
-    private readonly BackupClient _client = destination.Client.UnencryptedClient;
+    private readonly BackupClient _client = destination.Client.UnencryptedClient with { FirstTimeout = ChallengeRules.FirstTimeout };
 
     public async Task RunAsync(CancellationToken stopToken)
     {
@@ -41,7 +41,7 @@ internal sealed class ChallengeResponder(NetworkGroups groups, BackupReader dest
         {
             // A cluster that was given another cluster's destination by mistake must not prevent that cluster's restore.
             if (!await _client.ExistsAsync(ChallengeRules.Flag, stopToken).ConfigureAwait(false)
-                || await destination.ReadOwnerAsync(stopToken).ConfigureAwait(false) is not { } owner
+                || await new BackupReader(_client).ReadOwnerAsync(stopToken).ConfigureAwait(false) is not { } owner
                 || !owner.Matches((UniqueId)context.NetworkId, context.Cluster.GetLocalIds()))
                 return;
             var names = await _client.ListAsync(ChallengeRules.Prefix, ChallengeRules.MaxListedObjects, stopToken).ConfigureAwait(false);

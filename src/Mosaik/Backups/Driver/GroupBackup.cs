@@ -72,10 +72,13 @@ internal sealed class GroupBackup : IGroupBackup
 
     public bool MayStartEmpty => Restore.MayStartEmpty;
 
-    public UniqueId? RestoreSource { get => NodeBackup.RestoreSource ?? field; set; }
+    public UniqueId? RestoreSource { get => NodeBackup.RestoreSource ?? field ?? NodeBackup.Settings.RestoreFrom?.Digest; set; }
 
     /// <summary>The <see cref="RestoreSource"/>, or null if repeating that restore discards nothing. See <see cref="RestoreCommitter.Digest"/>.</summary>
     public UniqueId? CommitDigest => RestoreSource == NodeBackup.Settings.Backup?.Digest ? null : RestoreSource;
+
+    /// <summary>The restored history that this leader has uploaded and committed, so that it may serve.</summary>
+    public UniqueId? CommittedHistoryId { get; set; }
 
     public bool IsLoading => Restore.IsLoading;
 
@@ -138,8 +141,14 @@ internal sealed class GroupBackup : IGroupBackup
 
     public void CompleteRestoreIfLoaded(HistoryGate gate, RaftEffects effects) => Restore.CompleteIfLoaded(gate, effects);
 
-    public bool? CheckReplaced(RaftCore raft, GroupHistory history) =>
-        _replacementWatch is null || IsStateless ? false : History is null ? null : _replacementWatch.Advance(history, raft.Term, raft.Committed);
+    public bool? CheckReplaced(RaftCore raft, GroupHistory history)
+    {
+        if (_replacementWatch is null || IsStateless)
+            return false;
+        if (history.ActiveHold is { State: HoldState.Uncommitted })
+            return history.Id == CommittedHistoryId ? false : null;
+        return History is null ? null : _replacementWatch.Advance(history, raft.Term, raft.Committed);
+    }
 
     public void Attach(RaftCore raft)
     {
@@ -328,12 +337,14 @@ internal sealed class GroupBackup : IGroupBackup
         _replacementWatch?.OnWrite(); // any of the entries may be a write
 
         // This member is not uploading. Find the newest write, so that the audit can check later that it has reached the store.
-        for (var index = lastIndex; index >= firstIndex && audit.CanScheduleCheck; index--)
+        for (var index = lastIndex; index >= firstIndex; index--)
         {
             if (History is not { } history || !Components.Log.TryGet(new LogIndex(index), out var entry))
                 return;
-            if (UploadCore.IsWrite(Components.Machine, entry.Bytes.Span))
-                audit.ScheduleCheck(history, index);
+            if (!UploadCore.IsWrite(Components.Machine, entry.Bytes.Span))
+                continue;
+            audit.ScheduleCheck(history, index);
+            return;
         }
     }
 }

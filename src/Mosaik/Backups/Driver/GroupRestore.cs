@@ -170,6 +170,11 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         var context = groupBackup.Context;
         var history = point.CreateHistory(state.LastTerm, UniqueId.Random(context.Random), context.TimeProvider.GetUtcNow());
         var (servesAlone, othersHaveData) = (groupBackup.Rollback.IsRecovery, groupBackup.Rollback.AbandonsOnDownloadFailure);
+
+        // Until the commit, another total loss repeats the restore. The empty target of a migration is not uploaded before it is filled.
+        if (groupBackup is { Rollback.IsActive: false, NodeBackup.Committer.Digest: not null, IsStateless: false }
+            && (point.Snapshot is not null || !groupBackup.Rollback.IsMigrationTarget))
+            history = history.WithHold(new HistoryHold(HoldState.Uncommitted, RestoreId: 0, TargetTime: 0));
         history = groupBackup.Rollback.Complete(history); // unchanged unless this restore is a rollback
         if (state.IsCopy)
             history = history with { CopiedAt = history.StartedAt };

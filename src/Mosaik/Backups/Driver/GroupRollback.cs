@@ -94,11 +94,11 @@ internal sealed partial class GroupRollback(GroupBackup group)
 
         var end = await FindEndAsync(point, status.Committed.Index, cancellationToken).ConfigureAwait(false);
         var survivor = new SurvivorFacts(status.History, status.LastLogEntry, end);
-        string? note = null;
+        var (note, isUnreconciled) = (default(string), false);
         if (group.NodeBackup.CreateAdjuster?.Invoke(group, reader) is { } adjuster)
         {
             var recovered = await ExtendAsync(point, cancellationToken).ConfigureAwait(false);
-            (var needsAdjustment, note) = await adjuster.CompareSurvivorAsync(recovered ?? point, isComplete: recovered is not null).ConfigureAwait(false);
+            (var needsAdjustment, isUnreconciled, note) = await adjuster.CompareSurvivorAsync(recovered ?? point, isComplete: recovered is not null).ConfigureAwait(false);
             (facts, survivor) = (facts with { Point = recovered ?? point }, survivor with { NeedsAdjustment = needsAdjustment });
         }
 
@@ -114,7 +114,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
             facts = facts with { Writer = await RestoreSurvey.ObserveWriterAsync(group, watch, reader, point.Index, cancellationToken).ConfigureAwait(false) };
         }
 
-        return CreatePlan(facts, decision) with { IsRecovery = true, LastIndex = end.Index, Note = note ?? decision.Reason };
+        return CreatePlan(facts, decision) with { IsRecovery = true, LastIndex = end.Index, Note = note ?? decision.Reason, IsUnreconciled = isUnreconciled };
     }
 
     /// <summary>
@@ -208,7 +208,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
             restoredHistory = (restoredHistory with { SupersededIds = [replaced.Id] }).ConfirmAndSupersede([.. restoredHistory.SupersededIds, .. replaced.SupersededIds]) with
             {
                 RecoveryTerm = new[] { restoredHistory.RecoveryTerm, RaftCore.GetRecoveryTerm(request.LastLogPosition.Term) }.Max(),
-                Hold = replaced.ActiveHold is { State: not HoldState.Replaced } hold
+                Hold = replaced.ActiveHold is { RestoreId: not 0 } hold
                     ? hold with { State = request.Plan.IsUndo || request.Plan.IsRecovery ? HoldState.Reverted : HoldState.Restored }
                     : null,
             };
@@ -313,6 +313,9 @@ internal sealed record RollbackPlan(RestorePoint? Point, string? ExclusionReason
 
     /// <summary>For a recovery, the last entry in the backup.</summary>
     public LogIndex LastIndex { get; init; }
+
+    /// <summary>Whether a recovery cannot make the group agree with the other side of its outbox.</summary>
+    public bool IsUnreconciled { get; init; }
 
     public bool IsUndo { get; init; }
 

@@ -8,10 +8,10 @@ namespace Mosaik.Backups.Driver;
 /// </summary>
 internal interface IRestoreAdjuster
 {
-    /// <summary>Plans a recovery on a separate instance. Returns whether the survivor's copy must be adjusted, and a note for the operator.</summary>
+    /// <summary>Plans a recovery on a separate instance. Returns whether the survivor's copy must be adjusted, whether it may still disagree, and a note.</summary>
     /// <param name="point">The end of the backup.</param>
     /// <param name="isComplete">Whether the point includes all entries of the survivor.</param>
-    Task<(bool NeedsAdjustment, string? Note)> CompareSurvivorAsync(RestorePoint point, bool isComplete);
+    Task<(bool NeedsAdjustment, bool IsUnreconciled, string? Note)> CompareSurvivorAsync(RestorePoint point, bool isComplete);
 
     /// <summary>Returns the point to load, which may precede the planned point, and the index of the last entry to apply.</summary>
     Task<(RestorePoint Point, ulong LastIndex)> ChoosePointAsync(RestorePoint plannedPoint);

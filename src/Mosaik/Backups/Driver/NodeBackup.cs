@@ -38,6 +38,10 @@ internal sealed class NodeBackup : INodeBackup
             (directory.ChecksMount, directory.DataDirectory) = (true, settings.DataDirectory);
         Source = OpenStore(settings.RestoreFrom, nameof(settings.RestoreFrom));
         Challenge = Destination is null || Source is null ? null : new RestoreChallenge(groups, Destination);
+
+        // A replica that lacks the name must not be chosen to restore, or a rolling update could never add the name.
+        if (settings.RestoreReplaces is not null || $"{settings.RestoreFrom}" != $"{settings.Backup}")
+            RestoreSource = settings.RestoreFrom?.Digest;
     }
 
     public BackupSettings Settings { get; }
@@ -45,7 +49,7 @@ internal sealed class NodeBackup : INodeBackup
     /// <summary>The store that backups go to (the <c>Backup</c> setting), or null. Uploads use the reader's <c>Client</c>.</summary>
     public BackupReader? Destination { get; }
 
-    public UniqueId? RestoreSource => Settings.RestoreFrom?.Digest;
+    public UniqueId? RestoreSource { get; }
 
     /// <summary>The store to restore from (the <c>RestoreFrom</c> setting), or null. It is only read.</summary>
     public BackupReader? Source { get; }
@@ -113,6 +117,7 @@ internal sealed class NodeBackup : INodeBackup
         var audit = _closedGroups?.RunAsync(stopToken) ?? Task.CompletedTask;
         var responder = Destination is null ? Task.CompletedTask : new ChallengeResponder(_groups, Destination).RunAsync(stopToken);
         var challenge = Challenge?.RunAsync(stopToken) ?? Task.CompletedTask;
+        var retirement = Destination is not null && Settings.RestoreReplaces is { } name ? Restores.RetireNameAsync(Destination, name, stopToken) : Task.CompletedTask;
         GuardedGauge lagGauge = Context.Meter.CreateGauge<long>("mosaik.groups.backup.lag", "ms", "Age of the oldest committed write that the backup lacks.");
         var stopSignal = new Signal(Context.Scheduler, Context.TimeProvider);
         using var stopRegistration = stopToken.Register(stopSignal.Set);
@@ -125,7 +130,7 @@ internal sealed class NodeBackup : INodeBackup
                 lagGauge.Record((long)(GetGroupStatus(driver).Lag?.TotalMilliseconds ?? 0), driver.Context.Metrics.Labels);
         }
 
-        await Task.WhenAll(audit, responder, challenge).ConfigureAwait(false);
+        await Task.WhenAll(audit, responder, challenge, retirement).ConfigureAwait(false);
     }
 
     /// <summary>Returns the current backup and restore problems of all groups.</summary>

@@ -13,8 +13,10 @@ internal sealed class NodeRestores(NetworkGroups groups)
     public const int MaxUnopenedGroups = 64;
 
     private static readonly TimeSpan OperatorTimeout = TimeSpan.FromSeconds(30), SurveyLifetime = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan OnlineInterval = TimeSpan.FromSeconds(1), RetryDelay = TimeSpan.FromSeconds(10);
 
-    private volatile MigrationSurvey? _migrations;
+    private Survey<List<string>>? _migrations;
+    private Survey<long>? _end;
     private volatile List<(string Directory, string Description)> _unopenedGroups = [];
     private long _operatorDeadlineTicks;
     private bool _hasListedUnopenedGroups;
@@ -38,17 +40,38 @@ internal sealed class NodeRestores(NetworkGroups groups)
     }
 
     /// <inheritdoc cref="RestoreSurvey.FindLaterMigrationSourcesAsync"/>
-    /// <remarks>The survey reads every group of the store, so the groups share it.</remarks>
-    public Task<List<string>> FindLaterMigrationSourcesAsync(BackupReader reader, DateTimeOffset time, CancellationToken cancellationToken)
-    {
-        var survey = _migrations;
-        if (survey is null || survey.Reader != reader || survey.Time != time || survey.Result.IsFaulted || (survey.Result.IsCompleted && Now > survey.ExpiresAt))
-        {
-            _migrations = survey = new MigrationSurvey(
-                reader, time, Now + SurveyLifetime, RestoreSurvey.FindLaterMigrationSourcesAsync(reader, time.ToUnixTimeMilliseconds(), groups.Context.Termination));
-        }
+    public Task<List<string>> FindLaterMigrationSourcesAsync(BackupReader reader, DateTimeOffset time, CancellationToken cancellationToken) =>
+        Share(ref _migrations, reader, time, token => RestoreSurvey.FindLaterMigrationSourcesAsync(reader, time.ToUnixTimeMilliseconds(), token)).WaitAsync(cancellationToken);
 
-        return survey.Result.WaitAsync(cancellationToken);
+    /// <inheritdoc cref="RestoreSurvey.FindEndAsync"/>
+    public Task<long> FindEndAsync(BackupReader reader, DateTimeOffset time, CancellationToken cancellationToken) =>
+        Share(ref _end, reader, time, token => RestoreSurvey.FindEndAsync(reader, time, token)).WaitAsync(cancellationToken);
+
+    /// <summary>Gives the cluster its next <see cref="ClusterName"/> once this node serves, if <c>RestoreReplaces</c> has the current one.</summary>
+    public async Task RetireNameAsync(BackupReader destination, string setting, CancellationToken stopToken)
+    {
+        for (var delay = OnlineInterval; !stopToken.IsCancellationRequested;)
+        {
+            await destination.Client.DelayAsync(delay, stopToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (groups.Drivers.FirstOrDefault(static driver => driver is { Backup: not null, Status.Current: { IsOnline: true, Core.CanVote: true } })?.Backup is not { } group)
+                continue;
+            try
+            {
+                if (await destination.ReadOwnerAsync(stopToken).ConfigureAwait(false) is { } owner
+                    && await destination.ReadNameAsync(owner, stopToken).ConfigureAwait(false) is var name && name.Is(setting))
+                    await destination.Client.UnencryptedClient.WriteAsync($"{ClusterName.RetiredPrefix}{name}", body: default, stopToken).ConfigureAwait(false);
+                return;
+            }
+            catch (BackupException error)
+            {
+                group.LogFailure(error);
+                delay = RetryDelay;
+            }
+            catch (OperationCanceledException)
+            {
+                // The node is stopping.
+            }
+        }
     }
 
     /// <summary>Lists the groups in a store that this process has never opened.</summary>
@@ -74,6 +97,7 @@ internal sealed class NodeRestores(NetworkGroups groups)
         var holds = drivers.Select(static driver => driver.Status.Current.Core.History?.ActiveHold).OfType<HistoryHold>().ToList();
         if (holds.RemoveAll(static hold => hold.State == HoldState.Replaced) > 0)
             yield return RestoreFindings.Replaced;
+        holds.RemoveAll(static hold => hold.State == HoldState.Uncommitted); // no command is involved
         if (holds.Count > 0 && Now.Ticks > Volatile.Read(ref _operatorDeadlineTicks))
             yield return RestoreFindings.Interrupted(holds[0].TargetTime);
         else if (BackupFindings.FormatReasons(drivers.Select(static driver => (NodeBackup.GetName(driver), DescribeProgress(driver)))) is { } progress)
@@ -87,7 +111,21 @@ internal sealed class NodeRestores(NetworkGroups groups)
     private static string? DescribeProgress(GroupDriver driver) => driver.Status.Current is not { State: GroupState.Running, Core: var status }
         ? null
         : driver.Backup?.Restore.DescribeProgress(status, driver.Bonds.Count)
-            ?? (status.History?.ActiveHold is { State: not HoldState.Replaced } ? "held until all groups are loaded" : null);
+            ?? status.History?.ActiveHold?.State switch
+            {
+                null or HoldState.Replaced => null,
+                HoldState.Uncommitted => "held until Mosaik:Backup has the restored data",
+                _ => "held until all groups are loaded",
+            };
 
-    private sealed record MigrationSurvey(BackupReader Reader, DateTimeOffset Time, TimeSpan ExpiresAt, Task<List<string>> Result);
+    // A survey reads every group of the store, so the groups share it.
+    private Task<T> Share<T>(ref Survey<T>? latest, BackupReader reader, DateTimeOffset time, Func<CancellationToken, Task<T>> start)
+    {
+        var survey = Volatile.Read(ref latest);
+        if (survey is null || survey.Reader != reader || survey.Time != time || survey.Result.IsFaulted || (survey.Result.IsCompleted && Now > survey.ExpiresAt))
+            Volatile.Write(ref latest, survey = new(reader, time, Now + SurveyLifetime, start(groups.Context.Termination)));
+        return survey.Result;
+    }
+
+    private sealed record Survey<T>(BackupReader Reader, DateTimeOffset Time, TimeSpan ExpiresAt, Task<T> Result);
 }

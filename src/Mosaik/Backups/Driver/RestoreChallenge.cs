@@ -20,8 +20,11 @@ internal sealed class RestoreChallenge(NetworkGroups groups, BackupReader destin
     /// <summary>The failure of the latest attempt to ask, or null.</summary>
     public BackupException? Error => _error;
 
-    // A node that has data belongs to the running cluster, or to a restore that has already passed its challenge.
-    private bool HasJoined => _hasEnded || groups.Drivers.Any(static driver => driver is { Backup: not null, Status.Current.Core: { CanVote: true, History: not null } });
+    /// <summary>Whether the restore is refused even after silence. The challenge then only tells the operator about a running cluster.</summary>
+    public bool IsRefused { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <summary>Whether the node has data. It then belongs to the running cluster, or to a restore that has already passed its challenge.</summary>
+    public bool HasJoined => _hasEnded || groups.Drivers.Any(static driver => driver is { Backup: not null, Status.Current.Core: { CanVote: true, History: not null } });
 
     /// <summary>Returns what the answers have shown so far. The first call posts the challenge.</summary>
     public WriterActivity Ask()
@@ -43,8 +46,8 @@ internal sealed class RestoreChallenge(NetworkGroups groups, BackupReader destin
             while (!HasJoined)
             {
                 // A refused restore can run for weeks, and the store charges for each listing.
-                var isAnswered = await ObserveAsync(directory, stopToken).ConfigureAwait(false);
-                await _client.DelayAsync(isAnswered ? ChallengeWatchCore.PauseAfterAnswer : ChallengeWatchCore.ObservationInterval, stopToken).ConfigureAwait(false);
+                var isRefused = await ObserveAsync(directory, stopToken).ConfigureAwait(false) || IsRefused;
+                await _client.DelayAsync(isRefused ? ChallengeWatchCore.PauseAfterAnswer : ChallengeWatchCore.ObservationInterval, stopToken).ConfigureAwait(false);
             }
 
             _hasEnded = true; // the ChallengeResponder of this node's cluster deletes the objects

@@ -8,18 +8,18 @@ namespace Mosaik.Backups.Driver;
 
 /// <summary>
 /// Writes and reads the one object that commits <c>RestoreFrom</c> for all groups (docs/protocol/continuous-backup.md#committing-a-restore).
-/// Until that object exists, another total loss repeats the restore, because the groups' new backups may disagree. Thread-safe.
+/// Until that object exists, another total loss repeats the restore, because the groups' new backups may disagree. The restored groups
+/// are therefore held until then (<see cref="HoldState.Uncommitted"/>). Thread-safe.
 /// </summary>
 internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
 {
-    // A group that cannot upload must not make a later loss discard all writes of the other groups.
+    // A group that cannot upload must not keep the other groups offline.
     private const long MaxDelayMs = 5 * TimeSpan.MillisecondsPerMinute;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
 
-    // Only the caller that has set _isChecking uses these two fields.
+    // Only the caller that has set _isChecking uses this set.
     private readonly HashSet<UniqueId> _uploadedHistories = [];
-    private TimeSpan _commitAt;
     private bool _isChecking;
 
     // A commit never changes, so all groups share one read. There is one entry for the restore, and at most one for each local history.
@@ -59,6 +59,8 @@ internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
         {
             try
             {
+                if (hasSnapshot() && !epoch.AwaitsCommit) // this leader has never had the setting
+                    return;
                 if (!hasSnapshot() || !(_commits.ContainsKey(RestoreCommit.GetId(epoch.AppliedRestoreDigest)) || await IsDueAsync().ConfigureAwait(false)))
                     continue;
                 await CommitAsync(reader, epoch, stopToken).ConfigureAwait(false);
@@ -131,19 +133,18 @@ internal sealed class RestoreCommitter(NetworkGroups groups, NodeBackup node)
         {
             if (driver is not { Backup: { IsStateless: false } backup, Status.Current.Core: { CanVote: true, History: var history } })
                 continue;
+            if (backup.IsMigrationPending() || (history is null && backup.MayStartEmpty))
+                continue; // such a group may wait for a restored group, which waits for the commit
             if (history is null)
-                return false; // the group has not been restored or bootstrapped yet
+                return false; // the group has not been restored yet
             if (!history.IsUnconfirmedRestore || _uploadedHistories.Contains(history.Id))
                 continue;
             var index = await reader.ReadIndexAsync(backup.GroupDirectory, stopToken).ConfigureAwait(false);
             if (index.FindEpoch(history) is not { } epoch || index.FindLatestSnapshot(epoch.Name) is null)
                 return false;
-
-            // A queue and a table can be reconciled only through their logs, so each log must also reach the other's first snapshot.
             _uploadedHistories.Add(history.Id);
-            _commitAt = groups.Context.Now + (_uploadedHistories.Count > 1 ? node.Settings.Interval + UploadCore.MinInterval : TimeSpan.Zero);
         }
 
-        return groups.Context.Now >= _commitAt;
+        return true;
     }
 }

@@ -43,8 +43,10 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         {
             if (HasGroupData(index) || IsAnotherCluster(owner))
             {
-                throw CreateMismatchException("Mosaik:Backup holds a backup that this cluster has not restored; "
-                    + "if the cluster that wrote it is running, connect this node to it; otherwise set Mosaik:RestoreFrom to that URL, or choose an empty destination to start empty");
+                var name = destination is null || owner is null ? null : await destination.ReadNameAsync(owner, stopToken).ConfigureAwait(false);
+                throw CreateMismatchException("Mosaik:Backup holds a backup that this cluster has not restored; if the cluster that wrote it is running, "
+                    + $"connect this node to it; otherwise set Mosaik:RestoreFrom to that URL{(name is null ? "" : $" and Mosaik:RestoreReplaces to {name}")}, "
+                    + "or choose an empty destination to start empty");
             }
 
             await _nameSearch.ThrowIfDefinitionChangedAsync(destination, stopToken).ConfigureAwait(false);
@@ -128,11 +130,16 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
 
         // A group that starts empty also adopts the predecessor's ids. A plan that is refused anyway writes no challenge to the store.
         _hasPredecessor = predecessor is not null;
-        if (_hasPredecessor && groupBackup.NodeBackup.Destination is { } destination && RestorePlanCore.Decide(facts).Action != RestoreAction.Refuse)
+        if (predecessor is not null && groupBackup.NodeBackup is { Destination: { } destination, Challenge: { } challenge }
+            && RestorePlanCore.Decide(facts).Action != RestoreAction.Refuse)
         {
             var index = facts.Point is null ? null : writtenIndex ?? facts.Point.Index;
+            var name = challenge.HasJoined ? null : await destination.ReadNameAsync(predecessor, stopToken).ConfigureAwait(false);
+            if (name?.AllowsRestore(groupBackup.NodeBackup.Settings.RestoreReplaces, !IsAnotherCluster(predecessor), hasGroup: index is { Epochs.Count: > 0 }) == false)
+                facts = facts with { UnnamedCluster = name };
+            challenge.IsRefused = facts.UnnamedCluster is not null;
             facts = facts with { Writer = await ObserveWriterAsync(destination, index, stopToken).ConfigureAwait(false) };
-            if (facts.Writer != WriterActivity.Silent && groupBackup.NodeBackup.Challenge?.Error is { } error)
+            if (facts.Writer != WriterActivity.Silent && challenge.Error is { } error)
             {
                 groupBackup.LogFailure(error);
                 throw CreateMismatchException($"this node cannot ask whether a running cluster uses its backup, because {error.Message}; "

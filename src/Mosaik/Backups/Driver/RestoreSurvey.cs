@@ -22,7 +22,15 @@ internal static class RestoreSurvey
         var point = await reader.FindRestorePointAsync(group.GroupDirectory, time, cancellationToken).ConfigureAwait(false);
         var facts = new RestoreFacts(point, time?.ToUnixTimeMilliseconds(), group.Components.Settings.MaxLevel) { MaxSnapshotBytes = group.NodeBackup.GetMaxSnapshotBytes(group) };
         if (point?.Snapshot is not null)
+        {
+            if (!isRunning && time is { } at)
+            {
+                var end = point.EndTime >= facts.RequestedTime ? point.EndTime : await group.NodeBackup.Restores.FindEndAsync(reader, at, cancellationToken).ConfigureAwait(false);
+                facts = facts with { BackupEndsAt = end };
+            }
+
             return facts with { MayGapBeEmpty = point.PrecedesGap && await reader.HasLeaderChangedAfterAsync(point, cancellationToken).ConfigureAwait(false) };
+        }
 
         // A collection's migration runs again from its restored source. A group's migration does so only if the group has no backup.
         var precedesMigration = isRunning ? group.Rollback.IsMigrationTarget : group.Context.Migrator is not null;
@@ -63,6 +71,33 @@ internal static class RestoreSurvey
     {
         var index = await reader.ReadIndexAsync(directory, cancellationToken).ConfigureAwait(false);
         return $"{WireNames.FormatForDisplay(index.Epochs.LastOrDefault()?.Record.Label ?? "a group")} ({directory})";
+    }
+
+    /// <summary>Returns the newest write in the epochs that restore a time. The search ends at the first group that reaches that time.</summary>
+    public static async Task<long> FindEndAsync(BackupReader reader, DateTimeOffset time, CancellationToken cancellationToken)
+    {
+        // The first write precedes the owner object, but a restore refuses any time before that object.
+        var end = (await reader.ReadOwnerAsync(cancellationToken).ConfigureAwait(false))?.CreatedAt ?? 0;
+        foreach (var batch in (await ListDirectoriesAsync(reader, cancellationToken).ConfigureAwait(false)).Chunk(MaxParallelGroups))
+        {
+            end = (await Task.WhenAll(batch.Select(FindGroupEndAsync)).ConfigureAwait(false)).Append(end).Max();
+            if (end >= time.ToUnixTimeMilliseconds())
+                break;
+        }
+
+        return end;
+
+        async Task<long> FindGroupEndAsync(string directory)
+        {
+            try
+            {
+                return (await reader.FindRestorePointAsync(directory, time, cancellationToken).ConfigureAwait(false))?.EndTime ?? 0;
+            }
+            catch (BackupException error) when (!error.IsTransient)
+            {
+                return 0; // such a group proves nothing, and reports the error when it is restored itself
+            }
+        }
     }
 
     /// <summary>Returns the directories of the groups that had data at a time, and whose migration was not complete yet.</summary>

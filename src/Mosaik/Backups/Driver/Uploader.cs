@@ -159,7 +159,7 @@ internal sealed partial class Uploader
         {
             var (epoch, record) = await OpenAsync(stopSource.Token).ConfigureAwait(false);
             backgroundTasks.Start(() => _groupBackup.RunUntilStoppedAsync(() => MaintainAsync(epoch, stopSource.Token)));
-            if (record.AwaitsCommit)
+            if (record.AwaitsCommit || History.ActiveHold is { State: HoldState.Uncommitted })
                 backgroundTasks.Start(() => _groupBackup.RunUntilStoppedAsync(() => CommitRestoreAsync(record, stopSource.Token)));
             await UploadAsync(epoch, backgroundTasks, stopSource.Token).ConfigureAwait(false);
 
@@ -190,8 +190,11 @@ internal sealed partial class Uploader
         await _groupBackup.Context.Loop.PostAsync(() => _groupBackup.OnUploaderExited(this)).ConfigureAwait(false);
     }
 
-    private Task CommitRestoreAsync(EpochRecord record, CancellationToken stopToken) =>
-        NodeBackup.Committer.RunAsync(_groupBackup, new(_reader.Client with { ShouldRetry = null }), record, () => HasSnapshot, stopToken);
+    private async Task CommitRestoreAsync(EpochRecord record, CancellationToken stopToken)
+    {
+        await NodeBackup.Committer.RunAsync(_groupBackup, new(_reader.Client with { ShouldRetry = null }), record, () => HasSnapshot, stopToken).ConfigureAwait(false);
+        await _groupBackup.Context.Loop.PostAsync(() => _groupBackup.CommittedHistoryId = History.Id).ConfigureAwait(false);
+    }
 
     private async Task<BackupEpoch> OpenAsync(CancellationToken stopToken)
     {

@@ -62,7 +62,7 @@ internal static class BackupFindings
         {
             yield return new Finding(
                 "restore-required", FindingLevel.Unhealthy, "Some groups have no data, and must not start empty.", blockedReasons,
-                "These groups are offline.", "Correct Mosaik:RestoreFrom or Mosaik:Backup on all replicas.");
+                "These groups are offline.", "Correct Mosaik:RestoreFrom, Mosaik:RestoreReplaces or Mosaik:Backup on all replicas.");
         }
 
         if (FormatReasons(deviatingGroups) is { } deviationReasons)

@@ -14,6 +14,7 @@ namespace Mosaik.Backups.Protocol;
 internal sealed class BackupIndex
 {
     private readonly List<SnapshotName> _snapshots = [];
+    private readonly List<(ulong Epoch, ulong Index, long Time)> _missingWrites = [];
 
     /// <summary>Parses the ordered listing of a group's index. The caller then passes the record of each epoch to <see cref="AddEpoch"/>.</summary>
     public BackupIndex(string directory, IEnumerable<string> names)
@@ -37,6 +38,10 @@ internal sealed class BackupIndex
             {
                 if (BackupNames.ParseTime(targetText) is { } target && BackupNames.ParseNumber(idText) is { } id)
                     Rollbacks.Add((epoch, id, target));
+            }
+            else if (kind == "missing" && fields is [_, var sinceText] && BackupNames.ParseTime(sinceText) is { } since)
+            {
+                _missingWrites.Add((epoch, logIndex, since));
             }
             else if (kind == "state" && fields is [_, var timeText, var history, var nonceText])
             {
@@ -91,6 +96,10 @@ internal sealed class BackupIndex
     public BackupEpoch? FindEpoch(GroupHistory history) => Epochs.FindLast(epoch => epoch.Record.History.Id == history.Id);
 
     public SnapshotName? FindLatestSnapshot(EpochName epoch) => _snapshots.FindLast(snapshot => snapshot.Epoch == epoch);
+
+    /// <summary>Returns the earliest time of the writes after an index that a follower has not found in an epoch, or null.</summary>
+    public long? FindMissingTime(EpochName epoch, ulong afterIndex) =>
+        _missingWrites.Where(write => write.Epoch == epoch.Number && write.Index > afterIndex).Min(static write => (long?)write.Time);
 
     /// <summary>Returns the snapshot from which a restore to the given time starts.</summary>
     public SnapshotName? FindBaseSnapshot(long time) => _snapshots.FindLast(snapshot => snapshot.Time <= time);

@@ -12,6 +12,7 @@ namespace Mosaik.Backups.Protocol;
 /// index/GROUP/EPOCH/history                                    describes the epoch
 /// index/GROUP/EPOCH/state-INDEX-TIME-HISTORY-NONCE             a snapshot's manifest
 /// index/GROUP/EPOCH/floor-INDEX                                marks the oldest restore point
+/// index/GROUP/EPOCH/missing-INDEX-TIME                         a follower has not found committed writes
 /// data/GROUP/EPOCH-HISTORY/state/INDEX-NONCE-N                 chunk N of a snapshot
 /// data/GROUP/EPOCH-HISTORY/log/LAST-FIRST-TIME-TIME-LINKED     consecutive log entries; LAST contains a slash (see LogObjectName)
 /// </code>
@@ -52,6 +53,10 @@ internal static class BackupNames
     /// <summary>Names the object which states that a restore of all groups returns this group to a time, if that restore commits.</summary>
     public static string GetRollbackName(EpochName epoch, ulong restoreId, long time) =>
         string.Create(CultureInfo.InvariantCulture, $"{epoch.IndexPrefix}rollback-to-{time:x12}-{restoreId:x16}");
+
+    /// <summary>Names the object which states that writes up to an index, of which the first has the given time, were committed but not uploaded.</summary>
+    public static string GetMissingName(EpochName epoch, ulong index, long time) =>
+        string.Create(CultureInfo.InvariantCulture, $"{epoch.IndexPrefix}missing-{index:x16}-{time:x12}");
 
     /// <summary>Names the object that commits a restore of all groups. Its body is the time of the commit.</summary>
     public static string GetCommitName(ulong restoreId) => string.Create(CultureInfo.InvariantCulture, $"restores/{restoreId:x16}");

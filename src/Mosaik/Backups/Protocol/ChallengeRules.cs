@@ -27,6 +27,9 @@ internal static class ChallengeRules
     /// <summary>The pause between two reads of the flag. It leaves a third of an idle cluster's request budget for the groups' own checks.</summary>
     public static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(7.5);
 
+    /// <summary>When a running cluster repeats a request. Even after two lost responses, it then answers before a restore ends its wait.</summary>
+    public static readonly TimeSpan FirstTimeout = TimeSpan.FromSeconds(2);
+
     public static string GetDirectory(ulong id) => string.Create(CultureInfo.InvariantCulture, $"{Prefix}{id:x16}/");
 
     public static string GetChallengeName(string directory) => directory + ChallengeSuffix;

@@ -24,7 +24,16 @@ internal sealed record RestoreFacts(RestorePoint? Point, long? RequestedTime, in
     /// <summary>The largest snapshot that can fit the quotas.</summary>
     public long MaxSnapshotBytes { get; init; } = long.MaxValue;
 
+    /// <summary>
+    /// The newest write of any group, or any time that is not before the requested time. Null if a running leader has confirmed that its
+    /// backup has reached that time.
+    /// </summary>
+    public long? BackupEndsAt { get; init; }
+
     public WriterActivity Writer { get; init; }
+
+    /// <summary>The cluster whose backup the restore would take over, unless the operator has named it.</summary>
+    public ClusterName? UnnamedCluster { get; init; }
 
     /// <summary>For a recovery, the copy that the group keeps unless the backup is newer.</summary>
     public SurvivorFacts? Survivor { get; init; }

@@ -78,6 +78,10 @@ internal static class RestorePlanCore
         { Writer: WriterActivity.Live } =>
             "a running cluster still writes to its backup; connect this node to that cluster, stop that cluster, or give a copy its own Mosaik:Backup",
 
+        { UnnamedCluster: { } name } =>
+            $"the cluster {name} uses its backup, and may only be cut off; if all its replicas are permanently stopped, set Mosaik:RestoreReplaces to {name}; "
+            + "to rehearse a restore, use another Mosaik:Network, and another Mosaik:Backup or none",
+
         // A mistyped year must not restore every group to the empty state before its first write.
         { Point: null or { Snapshot: null } } when facts.RequestedTime < facts.BackupStartedAt =>
             $"the time precedes the start of the backup at {BackupLocation.FormatTime(facts.BackupStartedAt)}; choose a later time",
@@ -85,6 +89,13 @@ internal static class RestorePlanCore
             "the time precedes its migration, so it would be empty; choose a later time, or use Mosaik:RestoreFrom with the release of that time",
         { Point: { PrecedesGap: true } point, RequestedTime: not null, MayGapBeEmpty: false } =>
             $"the backup has a gap at that time; choose {BackupLocation.FormatTime(point.Time)}, or another time that 'mosaik backup list' shows",
+
+        // A backup that has stopped looks like that of an idle cluster.
+        { Point: { } point, BackupEndsAt: { } end } when facts.RequestedTime > point.EndTime && facts.RequestedTime >= point.MissingSince =>
+            "the backup lacks writes that were committed before that time; choose "
+            + $"{BackupLocation.FormatTime(Math.Min(end, Math.Max(point.EndTime, point.MissingSince - 1 ?? 0)))}, or remove the time to restore the latest state",
+        { BackupEndsAt: { } end } when facts.RequestedTime > end =>
+            $"the backup ends at {BackupLocation.FormatTime(end)}, and would lack any later write; choose that time, or remove the time to restore the latest state",
         { Point.Snapshot.Manifest.FeatureLevel: var level } when level > facts.MaxFeatureLevel =>
             "the backup uses a feature level that this release does not support; run a later release",
         { Point.Snapshot.Manifest.TotalBytes: var bytes } when bytes > facts.MaxSnapshotBytes => ExceedsQuota,

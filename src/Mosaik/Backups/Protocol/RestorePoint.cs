@@ -39,6 +39,12 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
     /// <summary>Why the stored timestamps around the requested time are suspect, as a sentence fragment, or null.</summary>
     public string? TimeWarning { get; init; }
 
+    /// <summary>The time of the newest entry in the point's own epoch in Unix milliseconds, or of its start if the point has no snapshot.</summary>
+    public long EndTime { get; init; }
+
+    /// <summary>The time from which a follower has missed committed writes in that epoch, if they have never arrived.</summary>
+    public long? MissingSince { get; init; }
+
     /// <summary>The time of the newest entry in the last epoch, in Unix milliseconds, or 0.</summary>
     public long LastWriteTime { get; init; }
 

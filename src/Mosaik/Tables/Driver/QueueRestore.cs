@@ -61,14 +61,14 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
         return false;
     }
 
-    public async Task<(bool NeedsAdjustment, string? Note)> CompareSurvivorAsync(RestorePoint point, bool isComplete)
+    public async Task<(bool NeedsAdjustment, bool IsUnreconciled, string? Note)> CompareSurvivorAsync(RestorePoint point, bool isComplete)
     {
         _isPlanning = true;
         var (_, lastIndex) = await ChoosePointAsync(point).ConfigureAwait(false);
         await ReadMissingDataAsync().ConfigureAwait(false);
         var needsAdjustment = isComplete && (lastIndex != ulong.MaxValue || _missingBatches.Count > 0 || _hasMismatch);
         var isUncertain = _sources.Exists(source => source.Ledger.Cursor is not null && (!isComplete || (source.MayBeAhead && FindOpenTable(source.Point) is not null)));
-        return (needsAdjustment, isUncertain
+        return (needsAdjustment, isUncertain, isUncertain
             ? "it cannot be compared with its tables, so it may lack jobs or have jobs of lost transactions; Mosaik:RestoreFrom avoids that"
             : needsAdjustment ? "its jobs are adjusted to its tables" : null);
     }

@@ -178,7 +178,7 @@ public sealed class JsonCommandTests : IDisposable
             {
                 await RunAsync<OldCommand>(new OldCommand.Deposit(100));
                 await RunAsync<NewCommand>(new NewCommand.Deposit(0), isUsed ? new NewCommand.Refund(5) : new NewCommand.Deposit(1));
-                var node = await world.StartAsync("shop", options with { RestoreFrom = options.Backup });
+                var node = await world.StartAsync("shop", options.Restoring());
                 var group = node.Groups.Join(StoredWorld.Key, static () => new Account<OldCommand>());
                 await world.DelayAsync(TimeSpan.FromSeconds(60));
                 if (isUsed)

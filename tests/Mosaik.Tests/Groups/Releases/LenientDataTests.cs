@@ -29,7 +29,7 @@ public sealed class LenientDataTests : IDisposable
             Directory.Delete(Path.Combine(_folder.FullName, "data"), recursive: true);
         for (var start = 0; start < 2; start++)
         {
-            await using var node = await _world.StartAsync("shop", isRestored && start == 0 ? Stored with { RestoreFrom = Stored.Backup } : Stored);
+            await using var node = await _world.StartAsync("shop", isRestored && start == 0 ? Stored.Restoring() : Stored);
             await AssertWholeAsync(node);
             await using var newcomer = await _world.StartAsync("shop", new() { Replicas = 1, Backup = Stored.Backup });
             await AssertWholeAsync(newcomer);

@@ -90,7 +90,7 @@ public sealed class NewNameTests
         if (place is "disk" or "restore")
             await node.DisposeAsync();
 
-        node = await world.StartAsync("shop", place == "restore" ? options with { RestoreFrom = options.Backup } : options);
+        node = await world.StartAsync("shop", place == "restore" ? options.Restoring() : options);
         node.Collections.Map<int, int>("other");
         await WaitAsync();
         var later = Open(node, after);

@@ -42,7 +42,7 @@ public sealed class LargeChunkTests : IDisposable
         // The first restore replays commands and uploads a snapshot, which the second one loads.
         for (var i = 0; i < 2; i++)
         {
-            await using var node = await _world.StartAsync("blobs", new() { Replicas = 1, Backup = url, RestoreFrom = url });
+            await using var node = await _world.StartAsync("blobs", new NetworkOptions { Replicas = 1, Backup = url }.Restoring());
             var restored = node.Groups.Join(GroupWorld.Key, () => new Blobs());
             await restored.When.Online();
             Assert.Equal(expected, (await restored.QueryAsync(default)).Result);

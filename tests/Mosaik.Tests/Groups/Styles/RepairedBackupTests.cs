@@ -35,7 +35,7 @@ public sealed class RepairedBackupTests : IDisposable
         await WaitAsync();
         members.ForEach(member => _world.Crash(member.Node));
 
-        members = await StartAsync(options with { RestoreFrom = options.Backup }, initialStates: [0, 0, 0]);
+        members = await StartAsync(options.Restoring(), initialStates: [0, 0, 0]);
         Assert.Equal(expected, (await members[0].Group.QueryAsync(default, Consistency.Strong)).Result);
     });
 

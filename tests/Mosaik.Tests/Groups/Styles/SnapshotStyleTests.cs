@@ -136,9 +136,10 @@ public sealed class SnapshotStyleTests : IDisposable
         world.Run(async () =>
         {
             // The second and third node each upload a snapshot of the state that they have restored, while commands arrive.
-            foreach (var source in (string?[])[null, url, url])
+            var options = new NetworkOptions { Replicas = 1, Backup = url };
+            foreach (var isRestored in (bool[])[false, true, true])
             {
-                await using var node = await world.StartAsync("bank", new() { Replicas = 1, Backup = url, RestoreFrom = source });
+                await using var node = await world.StartAsync("bank", isRestored ? options.Restoring() : options);
                 var group = node.Groups.Join(StoredWorld.Key, () => Create(style));
                 await group.When.Online();
                 Assert.Equal(_acknowledged, (await group.QueryAsync(default, Consistency.Strong)).Result);

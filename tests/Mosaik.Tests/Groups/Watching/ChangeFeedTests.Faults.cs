@@ -325,7 +325,7 @@ public sealed partial class ChangeFeedTests
             }
 
             world.Crash(node);
-            node = await world.StartAsync("ledger", new() { Replicas = 1, Backup = url, RestoreFrom = source });
+            node = await world.StartAsync("ledger", new NetworkOptions { Replicas = 1, Backup = url }.Restoring(source));
             group = node.Groups.Join(StoredWorld.Key, () => new Ledger(usesSnapshots), _options);
             var (resumed, ahead, fromStart) = (Follow(group, before[1].Checkpoint), Follow(group, before[3].Checkpoint), Follow(group));
             await group.When.Online();

@@ -24,6 +24,8 @@ quorumHoldSeconds: 600
 backup: ""
 # The backup that a cluster without data restores, usually the value of "backup". Append @TIME to restore an earlier state.
 restoreFrom: ""
+# The lost cluster whose backup the restore takes over, as "mosaik backup list" names it.
+restoreReplaces: ""
 # A service account whose cloud identity may use the backup. The chart lets this account, or else "default", record the cluster id.
 serviceAccountName: ""
 

@@ -171,7 +171,10 @@ internal sealed class BootstrapDriver(GroupContext context, DefinitionDriver def
             return null;
         var status = anchor.Status.Current;
         var voters = status.Voters.Select(static voter => voter.PeerId).ToList();
-        return new AnchorGroup(anchor.Statistics.Name ?? $"{anchor.GroupId:S}", status.IsOnline, voters, attempt.SyncedVoters);
+
+        // A restored anchor serves only after the other groups have been restored, so its quorum must suffice.
+        var hasQuorum = status.IsOnline || status.Core is { Leader: not null, History.ActiveHold.State: HoldState.Uncommitted };
+        return new AnchorGroup(anchor.Statistics.Name ?? $"{anchor.GroupId:S}", hasQuorum, voters, attempt.SyncedVoters);
     }
 
     private ConfiguredPeers ObservePeers(Func<PeerId, bool> isUnconfirmed)

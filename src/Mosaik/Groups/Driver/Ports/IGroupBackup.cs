@@ -59,6 +59,7 @@ internal interface IGroupBackup : IAsyncDisposable
     void CompleteRestoreIfLoaded(HistoryGate gate, RaftEffects effects);
 
     /// <summary>Returns whether the backup shows that another cluster has replaced this leader's history, or null if that is not known yet.</summary>
+    /// <remarks>False also releases <see cref="HoldState.Uncommitted"/>, so the result is null until the restore is committed.</remarks>
     bool? CheckReplaced(RaftCore raft, GroupHistory history);
 
     /// <summary>Starts or closes the uploader. Runs in each event loop iteration, after the history has been updated.</summary>

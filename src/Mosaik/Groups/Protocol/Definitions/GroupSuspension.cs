@@ -30,6 +30,14 @@ internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string
         IsPlanned = true,
     };
 
+    /// <summary>The status of a restored member until the restore is committed. The member stays connected.</summary>
+    public static GroupSuspension Uncommitted { get; } = new(
+        SuspensionKind.Rejoining, "it is restored, and waits until Mosaik:Backup has the restored data; log event 9200 reports a failing upload")
+    {
+        LacksState = true,
+        IsPlanned = true,
+    };
+
     /// <summary>The status of a member whose cluster has lost its backup to a restored or recovered cluster. The member stays connected.</summary>
     public static GroupSuspension Replaced { get; } = new(
         SuspensionKind.HistoryConflict, "a restored or recovered cluster has replaced this cluster", "stop this cluster, or see log event 9242")

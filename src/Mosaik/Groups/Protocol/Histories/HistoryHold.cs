@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// history's metadata, so it reaches all members and their disks. A released hold is kept, so that a resumed restore can see what it has done.
 /// </summary>
 /// <param name="State">What the held history contains.</param>
-/// <param name="RestoreId">The id that all groups of one restore share, or 0 for <see cref="HoldState.Replaced"/>.</param>
+/// <param name="RestoreId">The id that all groups of one restore share, or 0 for a hold that the leader releases by itself.</param>
 /// <param name="TargetTime">The time that the restore returns to, in Unix milliseconds.</param>
 internal sealed record HistoryHold(HoldState State, ulong RestoreId, long TargetTime)
 {
@@ -56,4 +56,7 @@ internal enum HoldState : byte
 
     /// <summary>No restore is running here, but the backup shows that another cluster has replaced this history.</summary>
     Replaced,
+
+    /// <summary><c>RestoreFrom</c> has loaded the history, and another total loss would still repeat that restore.</summary>
+    Uncommitted,
 }

@@ -145,7 +145,12 @@ internal sealed class MemberLifecycleCore
 
         if (status.History?.ActiveHold is { } hold)
         {
-            var cause = hold.State == HoldState.Replaced ? GroupSuspension.Replaced : GroupSuspension.Held;
+            var cause = hold.State switch
+            {
+                HoldState.Replaced => GroupSuspension.Replaced,
+                HoldState.Uncommitted => GroupSuspension.Uncommitted,
+                _ => GroupSuspension.Held,
+            };
             status = status with { IsOnline = false, IsSettled = false, Suspension = status.Suspension ?? cause };
         }
 

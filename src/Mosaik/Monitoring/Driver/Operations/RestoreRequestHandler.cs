@@ -87,7 +87,7 @@ internal static class RestoreRequestHandler
                 var discardsJobs = request.ChecksOutbox && plan.Point is { } point && backup.NodeBackup.Destination is { } reader
                     && await QueueRestore.HasOutboxJobsAfterAsync(backup, reader, point).ConfigureAwait(false);
                 var reply = new ClusterReply.RestorePlan(pointTime, plan.ExclusionReason) { Note = plan.Note, LastIndex = plan.LastIndex, Size = size };
-                return ([reply with { DiscardsOutboxJobs = discardsJobs }], Refusal: null);
+                return ([reply with { DiscardsOutboxJobs = discardsJobs || plan.IsUnreconciled }], Refusal: null);
             }
 
             if (plan.Point is null)

@@ -54,7 +54,7 @@ internal sealed record ClusterRestorePlan(DateTimeOffset? Time, bool IsAll, Hist
     };
 
     public static ClusterRestorePlan Create(IEnumerable<MemberReport[]> groups, DateTimeOffset? time, bool isAll) =>
-        new(time, isAll, groups.Select(FindHold).FirstOrDefault(static hold => hold is { IsReleased: false, State: not HoldState.Replaced }));
+        new(time, isAll, groups.Select(FindHold).FirstOrDefault(static hold => hold is { IsReleased: false, RestoreId: not 0 }));
 
     /// <summary>Whether a table uses an outbox. Otherwise the queues have only SQL outboxes, which a restore of all groups would not reconcile either.</summary>
     public static bool HasTableOutbox(IEnumerable<MemberReport[]> groups) => groups.SelectMany(static members => members)
@@ -89,6 +89,8 @@ internal sealed record ClusterRestorePlan(DateTimeOffset? Time, bool IsAll, Hist
         }
         else if (hold is { IsReleased: false, State: HoldState.Replaced })
             return step.Refuse("another cluster has replaced it; see 'mosaik status'");
+        else if (hold is { IsReleased: false, State: HoldState.Uncommitted })
+            return step.Refuse("Mosaik:RestoreFrom is still restoring it; see 'mosaik status'");
         else if (hold is { IsReleased: false } && (ownHold is null || !IsAll || hold.TargetTime != time.ToUnixTimeMilliseconds()))
             return step.Refuse($"another restore is not complete; {RestoreFindings.DescribeChoices(hold.TargetTime)}");
         else if (ownHold is { State: HoldState.Restored })

@@ -49,6 +49,9 @@ spec:
             {{- with .Values.restoreFrom }}
             - { name: Mosaik__RestoreFrom, value: {{ quote . }} }
             {{- end }}
+            {{- with .Values.restoreReplaces }}
+            - { name: Mosaik__RestoreReplaces, value: {{ quote . }} }
+            {{- end }}
             {{- with .Values.trustedProxies }}
             - { name: TrustedProxies, value: {{ join "," . | quote }} }
             {{- end }}
