@@ -185,9 +185,18 @@ def delete_namespace(team):
     team.create_namespace()
 
 
+def read_restore_values(team):
+    """Returns the chart's values that restore the cluster once it is lost."""
+    code, text = team.pod(0).exec(["mosaik", "backup", "list", team.values["backup"], "--json"])
+    names = re.findall('"cluster":"([^"]+)"', text)
+    require(code == 0 and names, f"mosaik backup list exited with {code}: {text[-1000:]}")
+    return dict(restoreFrom=team.values["backup"], restoreReplaces=names[0])
+
+
 def restore_by_install(team):
+    values = read_restore_values(team)
     delete_namespace(team)
-    team.deploy(restoreFrom=team.values["backup"])
+    team.deploy(**values)
     team.settle()
     expected = team.cluster_id
     await_record(team)
@@ -203,11 +212,12 @@ def read_unready_reason(pod):
 
 def restore_by_upgrade(team):
     """The volumes are lost, and the record remains. The pods ask for RestoreFrom, which a rolling update gives to only one pod at first."""
+    values = read_restore_values(team)
     uninstall(team)
     team.run("kubectl delete pvc --all")
     team.deploy("")
     require(until(lambda: ["RestoreFrom" in read_unready_reason(pod) for pod in team.pods()] == [True] * 3), "the pods do not ask for RestoreFrom")
-    team.deploy(restoreFrom=team.values["backup"])
+    team.deploy(**values)
     team.settle()
 
 
@@ -229,7 +239,7 @@ def lost_volumes(team):
     uninstall(team)
     team.stop_writing()
     team.run("kubectl delete pvc --all")
-    team.deploy("", backup="", restoreFrom="")
+    team.deploy("", backup="", restoreFrom="", restoreReplaces="")
     def refuse():
         return ["remove the ConfigMap shop-cluster-id" in read_unready_reason(pod) for pod in team.pods()] == [True] * 3
     require(until(refuse), "the pods do not name the record")
