@@ -56,6 +56,29 @@ public sealed class ClusterRecordTests : IDisposable
         Assert.NotEqual(recorded, await File.ReadAllTextAsync(Record));
     }
 
+    [Fact]
+    public async Task A_file_of_the_first_version_is_read()
+    {
+        File.Copy(Repository.Vectors("cluster-record-1.txt"), Record);
+        using var host = Build(Record);
+        await host.StartAsync();
+        Assert.Equal(First, host.Services.GetRequiredService<Network>().Groups.Context.ClusterId);
+        await host.StopAsync();
+    }
+
+    // The kubelet reads the ConfigMap, so the chart must keep its name and its key.
+    [Fact]
+    public void The_chart_reads_a_ConfigMap_of_the_first_version()
+    {
+        var stored = JsonNode.Parse(File.ReadAllText(Repository.Vectors("cluster-record-1.json")))!;
+        var (key, id) = Assert.Single(stored["data"]!.AsObject());
+        var chart = File.ReadAllText(Repository.PathOf("src", "Mosaik.Templates", "templates", "mosaik-service", "chart", "templates", "_helpers.tpl"));
+        Assert.Contains(
+            $"Mosaik__ClusterId, valueFrom: {{ configMapKeyRef: {{ name: {stored["metadata"]!["name"]}, key: {key},",
+            chart.Replace("{{ .Release.Name }}", "shop", StringComparison.Ordinal), StringComparison.Ordinal);
+        Assert.Equal($"{First}", $"{id}");
+    }
+
     [Fact, Slow]
     public async Task A_record_that_cannot_be_written_is_reported()
     {

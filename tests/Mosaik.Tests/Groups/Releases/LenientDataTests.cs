@@ -67,6 +67,23 @@ public sealed class LenientDataTests : IDisposable
             await AssertStoppedAsync<Deposit>("Deposit.Note");
     });
 
+    // Without its index, the role "applied" would either stop the first sample at the commands of 0.3, or let the second one skip its note.
+    [Theory, InlineData("upgraded"), InlineData("noted-again")]
+    public void A_directory_of_the_first_version_with_the_role_applied_is_opened(string sample) => Run(async () =>
+    {
+        FrozenSample.Extract(Repository.Vectors("applied-1" + FrozenSample.Extension), _folder.CreateSubdirectory("applied").FullName);
+        var stored = CreateOptions(Path.Combine(_folder.FullName, "applied", sample));
+        await _world.DelayAsync(TimeSpan.FromMinutes(30));
+        if (sample == "upgraded")
+        {
+            await AssertBalanceAsync<Deposit>(stored, 241);
+            return;
+        }
+
+        await AssertStoppedAsync<Deposit>("Deposit.Note", stored);
+        await AssertBalanceAsync<NotedDeposit>(stored, 244);
+    });
+
     [Theory, InlineData(false), InlineData(true)]
     public void Only_a_record_that_may_be_lenient_and_has_no_statement_covers_its_whole_log(bool isJson)
     {
@@ -129,10 +146,20 @@ public sealed class LenientDataTests : IDisposable
             await account.ExecuteAsync(command, new Mosaik.Groups.CallOptions());
     }
 
-    private async Task AssertStoppedAsync<T>(string part)
+    private async Task AssertBalanceAsync<T>(NetworkOptions options, long expected)
         where T : IAmount
     {
-        await using var node = await _world.StartAsync("shop", Stored);
+        await using var node = await _world.StartAsync("shop", options);
+        var accounts = JoinAccounts<T>(node);
+        await WaitAsync();
+        foreach (var account in accounts)
+            Assert.Equal(expected, (await account.QueryAsync(default, Mosaik.Groups.Consistency.Strong)).Result);
+    }
+
+    private async Task AssertStoppedAsync<T>(string part, NetworkOptions? options = null)
+        where T : IAmount
+    {
+        await using var node = await _world.StartAsync("shop", options ?? Stored);
         var accounts = JoinAccounts<T>(node);
         await WaitAsync();
         Assert.DoesNotContain(accounts[..2], static account => account.IsOnline);
