@@ -33,6 +33,9 @@ internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
     /// </summary>
     public bool Serves { get; init; }
 
+    /// <summary>The rules for the data that a serving command stores. The start checks them, so that one error names all missing options.</summary>
+    public Allowances StorageRules { get; init; }
+
     /// <summary>Reads the options that <see cref="NodeOptions.AddTo"/> has added.</summary>
     public static NodeSettings FromCommandLine(ParseResult parseResult) =>
         new(NetworkId.From(parseResult.GetRequiredValue(NodeOptions.Network)), ReadOptions(parseResult))
@@ -81,6 +84,7 @@ internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
     public NetworkOptions GetStartOptions() => ApplyReach() with
     {
         Allow = Options.Allow | (Serves ? Allowances.None : Allowances.OpenNetwork | Allowances.NoQuorum | Allowances.NoPersistence),
+        Origin = Options.Origin with { FindStorageRules = () => Serves ? StorageRules : Allowances.None },
     };
 
     /// <summary>Explains the library's refusal of a node in terms of command-line options.</summary>

@@ -18,6 +18,15 @@ public sealed class ServingRuleTests
         Assert.Contains($"this node needs {option}", call.Errors, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("bootstrap", "--network-key"), InlineData("map watch stock --member", "--network-key --safety --data")]
+    [InlineData("map watch stock --member --safety majority:3", "--network-key --data"), InlineData("map watch stock --member --safety available", "--network-key")]
+    public async Task One_error_names_all_options_that_a_command_lacks(string command, string options)
+    {
+        var call = await ToolCall.RunAsync(Defaults, $"{command} {Network}".Split(' '));
+        Assert.Equal(options.Split(' '), ((string[])["--network-key", "--safety", "--data"]).Where(option => call.Errors.Contains(option, StringComparison.Ordinal)));
+    }
+
     [Theory, InlineData(Key), InlineData("--rust-compatible")]
     public async Task A_serving_command_starts_with_a_key_or_for_rust_nodes(string option) =>
         Assert.Equal(0, (await ToolCall.RunAsync(Defaults, $"bootstrap {Network} {option}".Split(' '), isInterrupted: true)).ExitCode);

@@ -175,6 +175,7 @@ internal static class CollectionCommands
             var settings = (isStaleExport ? NodeSettings.CreateForObserver(parseResult) : NodeSettings.FromCommandLine(parseResult)) with
             {
                 Serves = parseResult.GetValue(MemberOption),
+                StorageRules = ClusterRequirements.GetStorageRules(new CollectionOptions { Safety = parseResult.GetValue(SafetyOption) ?? Safety.Fallback }, isReader: false),
                 ShowsAddress = parseResult.GetValue(MemberOption) || verb == Watch,
                 InterruptedBeforeText = verb switch
                 {

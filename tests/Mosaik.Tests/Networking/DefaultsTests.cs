@@ -94,6 +94,13 @@ public sealed class DefaultsTests : IDisposable
     }
 
     [Fact]
+    public async Task A_node_without_a_key_also_names_what_it_needs_to_store_anything()
+    {
+        var error = await Assert.ThrowsAsync<MosaikConfigurationException>(() => Network.StartAsync("shop", Networked with { Key = null }).AsTask());
+        Assert.Equal(["Key", "Replicas", "Peers", "DataDirectory"], GetMissing(() => throw error));
+    }
+
+    [Fact]
     public async Task A_node_with_a_key_needs_the_rest_once_it_stores_anything()
     {
         await using var node = await Network.StartAsync("shop", Networked with { Groups = new() }); // replacing nested options must keep the checks
