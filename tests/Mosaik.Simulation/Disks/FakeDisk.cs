@@ -26,6 +26,9 @@ internal sealed class FakeDisk(RandomSource random)
     /// <summary>The name of a file that cannot be replaced, as on Windows while another process reads it.</summary>
     public string? FileInUse { get; set; }
 
+    /// <summary>The name of the files that cannot be opened, as if they were on a bad sector.</summary>
+    public string? UnreadableFile { get; set; }
+
     /// <summary>The capacity in bytes.</summary>
     public long Capacity { get; set; } = long.MaxValue;
 

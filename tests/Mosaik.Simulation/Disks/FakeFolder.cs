@@ -38,8 +38,8 @@ internal sealed class FakeFolder(FakeDisk disk, string path) : IDisk
     }
 
     /// <inheritdoc/>
-    public IDiskFile OpenFile(string name) =>
-        _names.TryGetValue(name, out var file) ? file : throw new FileNotFoundException(name);
+    public IDiskFile OpenFile(string name) => name == disk.UnreadableFile ? throw new IOException("Input/output error")
+        : _names.TryGetValue(name, out var file) ? file : throw new FileNotFoundException(name);
 
     /// <inheritdoc/>
     public IDiskFile CreateFile(string name)

@@ -157,6 +157,22 @@ public sealed class RedoLogTests : IDisposable
         static Map Open(StoredWorld.Host host) => host.Node.Collections.Map<int, int>("shared", new() { Safety = Safety.Majority(3) });
     });
 
+    [Theory, InlineData(VotersFile.FileName), InlineData("0000000000000001.log")]
+    public void A_read_error_does_not_abort_the_repair(string file) => _world.Run(async () =>
+    {
+        var hosts = await _world.StartAsync(3);
+        var (victim, maps) = (hosts[0], Array.ConvertAll(hosts, static host => host.Node.Collections.Map<int, int>("shared", new() { Safety = Safety.Majority(3) })));
+        await maps[0].SetAsync(1, 1);
+        await victim.Node.Collections.Map<int, int>("local", new() { Safety = Safety.Available }).ClearAsync();
+        var id = victim.Node.Local.Id;
+        await _world.StopAsync(victim);
+        RedoFence.Set(victim.Disk!.Root);
+        victim.Disk.UnreadableFile = file;
+
+        Assert.DoesNotContain("shared", RedoRepair.Run(victim.Disk.Root, victim.Disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName), id));
+        Assert.Equal(JournalCondition.Damaged, GroupFile.Read(victim.FolderOf(maps[0].GroupId))?.Condition);
+    });
+
     [Fact]
     public void A_corrupted_segment_of_a_group_without_a_quorum_does_not_abort_the_repair() => _world.Run(async () =>
     {

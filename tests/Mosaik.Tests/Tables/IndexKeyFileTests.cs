@@ -47,29 +47,41 @@ public sealed class IndexKeyFileTests
 
     // Only a bug can write such a file, because its checksums are right.
     [Fact]
-    public void A_wrong_key_is_loaded_and_the_restart_after_the_failure_rebuilds_the_index() => RunAlone(async (world, host, shop) =>
+    public void A_wrong_key_stops_the_group_and_the_restart_rebuilds_the_index() => RunAlone(async (world, host, shop) =>
     {
         await world.StopAsync(host);
         var folder = host.FolderOf(shop.GroupId);
-        var snapshot = StoredSnapshot.Read(folder, folder.ListFiles().Last(JournalFiles.IsSnapshot))!;
-        var chunks = IndexKeyFile.Open(folder, snapshot, out _)!.Select(static chunk => chunk.ToArray()).ToList();
-        var chunk = Assert.Single(chunks, static chunk => chunk.AsSpan().IndexOf("R-99"u8) >= 0);
-        "R-9z"u8.CopyTo(chunk.AsSpan(chunk.AsSpan().IndexOf("R-99"u8)));
-        using var file = new IndexKeyFile(folder);
-        file.Write([.. chunks.Select(static bytes => new ArraySegment<byte>(bytes))], snapshot.Digest);
-        file.Publish();
+        ChangeKeys(folder, static chunk => "R-9z"u8.CopyTo(chunk.AsSpan(chunk.AsSpan().IndexOf("R-99"u8))));
 
         await world.StartAsync(host);
         shop = Open(host.Node, voters: 1);
+#if CHECKED
+        var error = await Assert.ThrowsAnyAsync<Exception>(async () => await shop.When.Online());
+        Assert.Contains("an index from saved keys equals a rebuilt one", $"{error}", StringComparison.Ordinal);
+#else
         await shop.When.Online();
-        Assert.Null(shop.ByReference.Find("R-99"));
         await Assert.ThrowsAnyAsync<Exception>(async () => await shop.Orders.RemoveAsync(99));
+#endif
         await world.StopAsync(host);
         Assert.False(HasKeys(folder));
 
         await world.StartAsync(host);
         shop = Open(host.Node, voters: 1);
         await shop.When.Online();
+        AssertIndexesEqualRebuild(shop);
+    });
+
+    // Such an entry would fail only reads, which do not stop the group, so each checkpoint would save it again.
+    [Fact]
+    public void An_index_with_an_entry_of_another_row_is_rebuilt() => RunAlone(async (world, host, shop) =>
+    {
+        await world.StopAsync(host);
+        ChangeKeys(host.FolderOf(shop.GroupId), static chunk => chunk[^1]++);
+
+        await world.StartAsync(host);
+        shop = Open(host.Node, voters: 1);
+        await shop.When.Online();
+        Assert.Equal(99, shop.ByReference.Find("R-99")?.Key);
         AssertIndexesEqualRebuild(shop);
     });
 
@@ -236,6 +248,17 @@ public sealed class IndexKeyFileTests
         }
 
         static string Describe(IndexEntry entry) => $"{Convert.ToHexString(entry.KeyBytes)} {entry.KeyKind} {entry.Row.Revision} {Convert.ToHexString(entry.Bytes)}";
+    }
+
+    /// <summary>Changes the saved keys of the unique index, whose last entry is that of R-99.</summary>
+    private static void ChangeKeys(IDisk folder, Action<byte[]> change)
+    {
+        var snapshot = StoredSnapshot.Read(folder, folder.ListFiles().Last(JournalFiles.IsSnapshot))!;
+        var chunks = IndexKeyFile.Open(folder, snapshot, out _)!.Select(static chunk => chunk.ToArray()).ToList();
+        change(Assert.Single(chunks, static chunk => chunk.AsSpan().IndexOf("R-99"u8) >= 0));
+        using var file = new IndexKeyFile(folder);
+        file.Write([.. chunks.Select(static bytes => new ArraySegment<byte>(bytes))], snapshot.Digest);
+        file.Publish();
     }
 
     private static void Inflict(Damage damage, IDisk folder, byte[] earlierKeys, Random random)

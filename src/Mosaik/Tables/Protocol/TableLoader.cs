@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections;
 using Mosaik.Collections.Persistent;
@@ -32,7 +33,7 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
     private byte[]? _lastKey;
     private int _batchBytes, _batchItemCount;
     private long _totalSize;
-    private ulong _lastWriteRevision, _maxRowRevision;
+    private ulong _lastWriteRevision, _maxRowRevision, _rowKeySum;
 
     /// <summary>The number of rows and tombstones in the chunks so far.</summary>
     public long ItemCount { get; private set; }
@@ -80,7 +81,7 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
     /// <summary>Completes the indexes, and stores the tombstones, of which a table has few. All jobs must have finished.</summary>
     public void Complete()
     {
-        Array.ForEach(table.Indexes, static index => index.CompleteLoad());
+        Array.ForEach(table.Indexes, index => index.CompleteLoad(_rowKeySum));
         foreach (var tombstone in _tombstones)
         {
             TableCore.Require(table.Find(tombstone.KeyBytes) is null);
@@ -99,6 +100,7 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
         var entries = Array.ConvertAll(_runs, static _ => new SortedRuns.RunBuilder());
         var (batch, maxCodes) = (new Batch(), itemCount / TableRows.RowsPerCode);
         var packer = new PackedRows.Builder(dictionary, maxCodes);
+        var hasSavedKeys = indexes.Length < table.Indexes.Length;
         var mayPack = position % TreeNode.Capacity == 0; // a leaf has one array, which the previous batch may have supplied
         ReadOnlySpan<byte> lastKey = default;
         foreach (var chunk in chunks)
@@ -126,6 +128,7 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
                 TableCore.Require(batch.Tombstones.Count == 0 && (batch.FirstKey is null || lastKey.SequenceCompareTo(sortKey) < 0));
                 lastKey = sortKey;
                 batch.Add(sortKey, content.Length, revision, owner, row);
+                batch.RowKeySum += hasSavedKeys ? XxHash3.HashToUInt64(sortKey) : 0;
                 if (isPacked)
                     packer.Add((int)(position % TreeNode.Capacity), sortKey, content, revision);
                 if (++position % TreeNode.Capacity == 0)
@@ -185,6 +188,7 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
 
         _tombstones.AddRange(batch.Tombstones);
         _totalSize += batch.TotalSize;
+        _rowKeySum += batch.RowKeySum;
         (_lastWriteRevision, _maxRowRevision) = (Math.Max(_lastWriteRevision, batch.LastWriteRevision), Math.Max(_maxRowRevision, batch.MaxRowRevision));
         foreach (var (runs, run) in _runs.Zip(batch.Runs))
             runs.Add(run);
@@ -206,6 +210,8 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
         public byte[]? FirstKey { get; private set; }
 
         public byte[]? LastKey { get; set; }
+
+        public ulong RowKeySum { get; set; }
 
         public long TotalSize { get; private set; }
 

@@ -21,7 +21,7 @@ internal static class RedoRepair
         var groups = (
             from id in groupsDirectory.ListDirectories().Order(StringComparer.Ordinal)
             let disk = groupsDirectory.OpenDirectory(id)
-            let metadata = ReadMetadata(disk)
+            let metadata = ReadOr(GroupFile.Read, disk, new GroupFile(Label: "", Safety: "", KeyFingerprint: ""))
             where metadata is not null
             select (Id: id, Disk: disk, Metadata: metadata)).ToList();
 
@@ -39,28 +39,16 @@ internal static class RedoRepair
         return soleCopies;
     }
 
-    // A bad disk damages several files at once. If the metadata is among them, the file of the voters alone decides.
-    private static GroupFile? ReadMetadata(IDisk disk)
+    // A bad disk damages several files at once, and the other files must then decide. The group reports the error when it opens its directory.
+    private static T ReadOr<T>(Func<IDisk, T> read, IDisk disk, T fallback)
     {
         try
         {
-            return GroupFile.Read(disk);
+            return read(disk);
         }
         catch (IOException error) when (error is not JournalFormatException)
         {
-            return new GroupFile(Label: "", Safety: "", KeyFingerprint: "");
-        }
-    }
-
-    private static bool IsSoleCopy(IDisk disk)
-    {
-        try
-        {
-            return DirectoryProbe.IsSoleCopy(disk);
-        }
-        catch (JournalDamagedException)
-        {
-            return false; // the group finds the same corruption when it opens its journal, and then heals or refuses it
+            return fallback;
         }
     }
 
@@ -69,10 +57,10 @@ internal static class RedoRepair
         // Without a quorum, a member promises nothing about its disk, and gets a new incarnation at every start. It keeps its journal.
         var safety = Safety.TryParse(metadata.Safety);
         if (safety == Safety.Available)
-            return !IsSoleCopy(disk);
+            return !ReadOr(DirectoryProbe.IsSoleCopy, disk, fallback: false);
 
         // The group may have been resized, so its initial size counts only until its voters are recorded.
-        var voters = VotersFile.Read(disk);
+        var voters = ReadOr(VotersFile.Read, disk, fallback: []);
         var hasOtherVoters = voters.Count > 0 ? voters.Any(voter => voter.Member.PeerId != localId) : safety?.VoterCount > 1;
         if (!hasOtherVoters)
             return false;

@@ -127,7 +127,7 @@ internal abstract class IndexEntry(object rowOrFinder) : StoredItem
         {
             var row = finder.Find(RowKey);
             if (SharedSlot.TryReplace(ref _rowOrFinder, known, row ?? known) && row is null)
-                throw new InvalidOperationException("An index has an entry without a row. Delete the group's file keys.tmp, and restart this node to rebuild the index.");
+                throw new InvalidOperationException("An index has an entry without a row. Restart this node to rebuild the index.");
         }
 
         return (TableItem)known;

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.IO.Hashing;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
@@ -34,6 +35,9 @@ internal sealed class PackedEntries(byte[] bytes, int count, RowFinder rows, obj
 
         public int InvalidCount { get; private set; }
 
+        /// <summary>The sum of the hashes of the entries' row keys, which does not depend on their order.</summary>
+        public ulong RowKeySum { get; private set; }
+
         /// <summary>The number of values that equal their predecessor.</summary>
         public int DuplicateCount { get; private set; }
 
@@ -49,6 +53,7 @@ internal sealed class PackedEntries(byte[] bytes, int count, RowFinder rows, obj
                 if (!reader.IsValid() || previousKey.SequenceCompareTo(entry.KeyBytes) >= 0)
                     return false;
                 HeapBytes += IndexEntry.GetHeapBytes(entry.KeyBytes.Length);
+                RowKeySum += XxHash3.HashToUInt64(entry.KeyBytes[entry.IndexKey.Length..]);
                 InvalidCount += entry.Kind == IndexKeyKind.Invalid ? 1 : 0;
                 DuplicateCount += entry.Kind == IndexKeyKind.Value && tree.Count > 0 && previousKey[.._previousIndexKeyLength].SequenceEqual(entry.IndexKey) ? 1 : 0;
                 if (_leafCount == tree.NodeLength)

@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Waiting;
@@ -20,6 +21,7 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
     private int _duplicateCount; // the entries that have the key of their predecessor; counted only until the index is enforced
     private IndexState? _frozen;
     private RowFinder? _finder; // null unless entries were loaded
+    private ulong? _savedRowKeySum; // null unless saved entries await CompleteLoad
 
     public IndexDefinition Definition => definition;
 
@@ -77,19 +79,23 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
         }
 
         Load(builder);
+        _savedRowKeySum = builder.RowKeySum;
         return true;
     }
 
-    /// <summary>Connects the loaded entries with the loaded rows. The index is rebuilt if saved entries do not match the number of rows.</summary>
-    public void CompleteLoad()
+    /// <summary>Connects the loaded entries with the loaded rows. The index is rebuilt if saved entries belong to other rows.</summary>
+    /// <param name="rowKeySum">The sum of the hashes of the rows' keys, if the index has saved entries.</param>
+    public void CompleteLoad(ulong rowKeySum)
     {
-        if (Cursor is null && _entries.Count != table.Count)
+        if (Cursor is null && (_entries.Count != table.Count || (_savedRowKeySum ?? rowKeySum) != rowKeySum))
         {
             Clear();
             Cursor = [];
             Build(table.Count);
         }
 
+        Invariant.Holds(_savedRowKeySum is null || EqualsRebuild(), "an index from saved keys equals a rebuilt one");
+        _savedRowKeySum = null;
         if (_entries.Count == 0)
             _finder = null;
         FollowRows();
@@ -179,6 +185,15 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
     {
         _entries.Reset(builder.Build());
         (_finder, _entryBytes, _invalidCount, _duplicateCount) = (builder.Rows, builder.HeapBytes, builder.InvalidCount, AwaitsEnforcement ? builder.DuplicateCount : 0);
+    }
+
+    // The load has checked the order. Sums of hashes need no memory, and Peek leaves the leaves packed, as they are in a release build.
+    private bool EqualsRebuild()
+    {
+        return Sum(_entries.Current.Peek().Cast<IndexEntry>()) == Sum(table.Current.Peek().Select(row => IndexEntry.Create(definition, (TableItem)row)));
+
+        static ulong Sum(IEnumerable<IndexEntry> entries) =>
+            entries.Aggregate(0UL, static (sum, entry) => sum + XxHash3.HashToUInt64(entry.KeyBytes, seed: (entry.IndexKey.Length << 2) | (int)entry.KeyKind));
     }
 
     /// <summary>Returns false if the row's entry has replaced an entry with the same key.</summary>
