@@ -132,6 +132,23 @@ public sealed class ObserverTests : IDisposable
     });
 
     [Fact]
+    public void A_group_whose_only_disk_is_down_is_unhealthy() => _world.Run(async () =>
+    {
+        List<Network> nodes = [];
+        for (var host = 1; host <= 3; host++)
+        {
+            var disk = host == 3 ? new FakeDisk(new SimulationRandom(1)).Root : null;
+            nodes.Add(await StartAsync(host, "dns:10.1.0.1:7001", options => options with { Disk = new() { Disk = disk } }));
+            nodes[^1].Collections.Map<string, int>("stock");
+        }
+
+        await SecondsAsync(20);
+        await using var watcher = await WatchAsync(1);
+        await nodes[2].DisposeAsync();
+        await UntilAsync(watcher, static overview => overview.Health is { Level: Level.Unhealthy, Problems: [{ Code: "disks-missing" }] });
+    });
+
+    [Fact]
     public void The_advice_about_the_cluster_id_is_not_truncated() => _world.Run(async () =>
     {
         var node = await StartAsync(1, configure: static options => options with { Replicas = 1, ClusterId = "01900000-0000-7000-8000-000000000001" });

@@ -162,7 +162,7 @@ internal static partial class GroupsLog
     public static partial void VotersNotRecorded(ILogger logger, Exception error, GroupId group);
 
     [LoggerMessage(4331, LogLevel.Warning,
-        "Group {Group:N} can acknowledge a write that is on no disk, because {Diskless} of its {Voters} voters have no data directory. " +
+        "Group {Group:N} accepts writes only while a member with a disk runs, and {Diskless} of its {Voters} voters have no data directory. " +
         "Set Mosaik:DataDirectory on more replicas.")]
     public static partial void QuorumWithoutDisks(ILogger logger, GroupId group, int diskless, int voters);
 

@@ -117,6 +117,13 @@ internal sealed partial class RaftCore
         EndInput();
     }
 
+    // A changed watermark is written to the disk, so this runs only when a bond changes or the leadership ends, and not for each commit.
+    private void RecordAcknowledgements()
+    {
+        if (_leadership is { } leadership)
+            _staleCopyDetector.RecordAcknowledgements(leadership.ProgressTracker, _term);
+    }
+
     private void AppendCommitted(IEnumerable<LogEntry> entries)
     {
         foreach (var entry in entries)

@@ -268,6 +268,7 @@ internal sealed partial class RaftCore
         FlushResponse(); // sends any queued AppendEntries response to the old leader
         if (Leader is { } formerLeader)
             _step.RaiseEvent(new RaftEvent.LeaderLost(formerLeader, _term, _callsAcrossLeaderTransfer.IsTransferAnnounced(_term)));
+        RecordAcknowledgements();
         _leadership?.StepDown();
         if (_log.Last.Index.IsZero)
             _bootstrapHistory.ClearLineage();     // a leader that wrote no entry has not bootstrapped the group

@@ -444,6 +444,7 @@ internal sealed partial class RaftCore
             _bootstrapHistory.OnRustPeerJoined(verifiedLeader);
         }
 
+        RecordAcknowledgements();
         _staleCopyDetector.OnBondUp(bond, _term);
         _departure.SendPhase(bond);
         _earlyElection.OnBondsChanged();
@@ -461,6 +462,7 @@ internal sealed partial class RaftCore
         if (_bonds.Remove(peer) is not { } bond)
             return;
         bond.HasDeparted = hasDeparted;
+        RecordAcknowledgements();
         _earlyElection.OnBondsChanged();
         _restartBarrier.OnBondsChanged();
         _knownMembers.OnBondDown(bond);

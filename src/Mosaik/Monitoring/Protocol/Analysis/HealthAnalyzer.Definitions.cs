@@ -180,6 +180,21 @@ internal sealed partial class HealthAnalyzer
     /// Finds groups in which the voters without a disk can form a quorum. Such a group appears durable but is not. Groups in which no voter
     /// has a disk are skipped, because they are intentionally in-memory.
     /// </summary>
+    private void FindGroupsWithoutRunningDisks()
+    {
+        var groups = UnexplainedGroups.Where(static group => group.Leader is not null && group.AbsentVoters.Any(static voter => voter.HasDisk == true)
+            && group.Members.All(member => member.Status?.Persistence is { Disk: null } || group.AbsentVoters.Any(voter => voter.Peer == member.Node))).ToList();
+        if (groups.Count == 0)
+            return;
+        _problems.Add(new Problem(
+            Level.Unhealthy,
+            FormatGroupSentence(groups, "has no running member with a disk.", "have no running members with a disk."),
+            "The voters with a data directory are missing, and the other members have none.",
+            "Writes wait, because a write is acknowledged only when it is on a disk.",
+            "Start the missing replica, or a new one with Mosaik:DataDirectory.")
+        { Subjects = ToSubjects(groups, Level.Unhealthy) });
+    }
+
     private void FindQuorumsWithoutDisks()
     {
         // Persistence is null if a voter does not report its storage. Disk is null if it reports that it has none.
@@ -194,9 +209,9 @@ internal sealed partial class HealthAnalyzer
             var groups = grouping.ToList();
             _problems.Add(new Problem(
                 Level.Degraded,
-                $"{FormatNames(groups)} can acknowledge writes that are on no disk.",
+                $"{FormatNames(groups)} cannot accept writes while the members with a disk are down.",
                 $"The voters {grouping.Key} have no data directory, and they form a quorum.",
-                "If they crash together, acknowledged writes can be lost, and the quorum must be recovered manually.",
+                "Each write waits for a disk. If those voters crash together, the quorum must be recovered manually.",
                 $"Set Mosaik:DataDirectory on {grouping.Key}, or start more replicas that have one.")
             { Subjects = ToSubjects(groups, Level.Degraded) });
         }

@@ -42,6 +42,7 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
             analyzer.FindRestore();
             analyzer.RunRule("group-suspended", analyzer.FindRejoiningGroups);
             analyzer.RunRule("group-failed", analyzer.FindFailedGroups);
+            analyzer.RunRule("disks-missing", analyzer.FindGroupsWithoutRunningDisks);
             analyzer.RunRule("node-down", analyzer.FindUnresponsiveNodes);
             analyzer.RunRule(LoadingCode, analyzer.FindLoadingMembers);
             analyzer.RunRule("replicas-mismatch", analyzer.FindVoterCountMismatches);

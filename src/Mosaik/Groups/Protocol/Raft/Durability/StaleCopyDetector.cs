@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking.Frames;
 using Mosaik.Postcard;
@@ -10,7 +11,8 @@ namespace Mosaik.Groups.Protocol.Raft.Durability;
 /// </summary>
 /// <remarks>
 /// Each voter with a disk therefore reports a watermark (its durable term and commit index) to its peers. On every new bond (connection), a
-/// peer sends the last watermark back as a reminder. A member that is behind its own watermark stops.
+/// peer sends the last watermark back as a reminder. A member that is behind its own watermark stops. A report can be a heartbeat old, so
+/// the leader also takes the voters' acknowledgements for watermarks.
 /// </remarks>
 internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log)
 {
@@ -61,6 +63,17 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
         if (bond.IsVoterOrStandby && _watermarks.TryGetValue(bond.Member, out var watermark))
             step.Send(bond, CreateFrame(Kind.Reminder, watermark));
         step.Send(bond, CreateFrame(Kind.Report, GetLocalWatermark(term)));
+    }
+
+    /// <summary>Raises the voters' watermarks to the committed entries that they have acknowledged to this leader.</summary>
+    public void RecordAcknowledgements(ProgressTracker progress, Term term)
+    {
+        foreach (var voter in log.Configs.Current?.Members ?? [])
+        {
+            var index = Math.Min(progress.GetAcknowledgedIndex(voter), log.KnownCommit.Index.Value);
+            if (index > 0 && _watermarks.ContainsKey(voter)) // only a voter with a disk has a watermark
+                Record(new DurableWatermark(voter, term, new LogIndex(index)));
+        }
     }
 
     public void Advance(Term term)

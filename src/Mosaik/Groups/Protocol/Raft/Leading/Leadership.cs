@@ -207,7 +207,11 @@ internal sealed class Leadership
         _reads.DeadlineExtension.Extend(until);
     }
 
-    public void OnBondUp(BondView bond) => _replicator.SendHeartbeatTo(bond);
+    public void OnBondUp(BondView bond)
+    {
+        _progress.OnBondUp(bond, _log.KnownCommit.Index.Value);
+        _replicator.SendHeartbeatTo(bond);
+    }
 
     public void OnBondDown(BondView bond)
     {
@@ -331,7 +335,7 @@ internal sealed class Leadership
 
     private void AdvanceCommit()
     {
-        var quorumIndex = _progress.GetQuorumIndex(_log.DurableIndex.Value);
+        var quorumIndex = LimitToDisks(_progress.GetQuorumIndex(_log.DurableIndex.Value));
         if (quorumIndex <= _log.Committed.Index.Value || _log.Store.TermAt(new LogIndex(quorumIndex)) != _term)
         {
             // In Available mode, entries from earlier terms can also be committed once every member that counts toward the quorum has them.
@@ -343,6 +347,17 @@ internal sealed class Leadership
         _log.CommitUpTo(quorumIndex, _progress, mayDefer: true);
         if (_reads.Count > 0 && !_progress.UsesReadIndex && !IsTakingOver)
             _reads.RespondToAll();
+    }
+
+    // Voters without disks may be a quorum. A command then also waits for a disk, unlike the entries that elect a leader or change the voters.
+    private ulong LimitToDisks(ulong quorumIndex)
+    {
+        var index = Math.Max(_log.KnownCommit.Index.Value, _settings.IsDurable ? _log.DurableIndex.Value : 0);
+        if (index < quorumIndex)
+            index = Math.Max(index, _progress.GetDiskIndex());
+        while (index < quorumIndex && _log.Store.TryGet(new LogIndex(index + 1), out var entry) && entry.Bytes.Span is not [(byte)EntryKind.Command, ..])
+            index++;
+        return Math.Min(index, quorumIndex);
     }
 
     private void AdvanceFeed()

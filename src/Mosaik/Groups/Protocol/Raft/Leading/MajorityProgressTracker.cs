@@ -72,6 +72,22 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override ulong GetQuorumIndex(ulong leaderIndex) => GetQuorumValue(leaderIndex, static (self, member) => self._progress.GetMatchIndex(member));
 
+    // A standby's disk counts too, because it must be able to replace the only voter with a disk while a command is waiting.
+    public override ulong GetDiskIndex()
+    {
+        var selection = _quorumPolicy.Departure.Selection;
+        if (!selection.UsesDisks)
+            return ulong.MaxValue;
+        var index = 0UL;
+        foreach (var voter in _configs.Current?.Members ?? [])
+            index = Math.Max(index, selection.HasDisk(voter) ? _progress.GetMatchIndex(voter) : 0);
+        foreach (var bond in _bonds)
+            index = Math.Max(index, bond.IsDurable ? _progress.GetMatchIndex(bond.Member) : 0);
+        return index;
+    }
+
+    public override ulong GetAcknowledgedIndex(GroupMember member) => _progress.GetMatchIndex(member);
+
     public override bool FormsQuorumWith(GroupMember member) => GetQuorumValue(leaderValue: true, (_, voter) => voter == member);
 
     public override ulong? GetMatchIndex(BondView bond) => _configs.Current?.Contains(bond.Member) == true ? _progress.GetMatchIndex(bond.Member) : null;
@@ -90,6 +106,13 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     /// <summary>Records a heartbeat of the underlying connection, which counts as contact just like a Raft response.</summary>
     public override void OnSharedHeartbeat(BondView bond, TimeSpan contactAt) => _progress.ExtendContact(bond.Member, contactAt);
+
+    // The member may return with an older copy of its disk, which a reminder reveals only if committed entries are missing.
+    public override void OnBondUp(BondView bond, ulong commitIndex)
+    {
+        if (bond.IsDurable)
+            _progress.LowerMatchIndex(bond.Member, commitIndex);
+    }
 
     public override void OnBondDown(BondView bond)
     {

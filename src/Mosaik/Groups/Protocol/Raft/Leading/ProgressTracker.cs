@@ -60,6 +60,9 @@ internal abstract class ProgressTracker
     /// <summary>The highest index that a quorum has acknowledged, given the leader's own durable index.</summary>
     public abstract ulong GetQuorumIndex(ulong leaderIndex);
 
+    /// <summary>The highest index that another member with a disk has acknowledged. It is unlimited if no voter has a disk.</summary>
+    public virtual ulong GetDiskIndex() => ulong.MaxValue;
+
     /// <summary>Whether the leader and <paramref name="member"/> alone form a quorum.</summary>
     public virtual bool FormsQuorumWith(GroupMember member) => false;
 
@@ -89,6 +92,15 @@ internal abstract class ProgressTracker
     public virtual void OnSharedHeartbeat(BondView bond, TimeSpan contactAt)
     {
         // Without check-quorum, liveness is not tracked.
+    }
+
+    /// <summary>The index that a member has acknowledged in this term, also if it is disconnected. It is 0 without a voter set.</summary>
+    public virtual ulong GetAcknowledgedIndex(GroupMember member) => 0;
+
+    /// <summary>Records a new bond, given the current commit index.</summary>
+    public virtual void OnBondUp(BondView bond, ulong commitIndex)
+    {
+        // Without a voter set, no progress outlives a bond.
     }
 
     public abstract void OnBondDown(BondView bond);

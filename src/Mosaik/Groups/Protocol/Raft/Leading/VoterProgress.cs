@@ -46,6 +46,12 @@ internal sealed class VoterProgress(TimeSpan electedAt)
             entry.MatchIndex = Math.Max(entry.MatchIndex, index);
     }
 
+    public void LowerMatchIndex(GroupMember member, ulong limit)
+    {
+        if (_entries.TryGetValue(member, out var entry))
+            entry.MatchIndex = Math.Min(entry.MatchIndex, limit);
+    }
+
     public ulong GetMatchIndex(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.MatchIndex : 0;
 
     public ulong GetRound(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.HighestAcknowledgedRound : 0;
