@@ -21,18 +21,6 @@ internal sealed class Client(Group<string, string, IReadOnlyList<string>> group,
     /// <summary>Runs until it is stopped, and finishes the calls in flight.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        try
-        {
-            await WorkAsync(stop);
-        }
-        catch (GroupTerminatedException error) when (error.InnerException is StorageException storage)
-        {
-            Console.WriteLine($"ended {storage.Problem}");
-        }
-    }
-
-    private async Task WorkAsync(CancellationToken stop)
-    {
         using var timer = new PeriodicTimer(Period);
         for (var n = 1; !stop.IsCancellationRequested; n++)
         {

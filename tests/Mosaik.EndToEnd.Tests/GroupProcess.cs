@@ -41,9 +41,6 @@ internal sealed partial class GroupProcess : IAsyncDisposable
     /// <summary>Whether all voters are present, each with a data directory.</summary>
     public bool IsCompleteAndDurable { get; set; }
 
-    /// <summary>The storage problem that terminated the group, if any.</summary>
-    public string? Problem { get; set; }
-
     /// <summary>Whether the client has stopped.</summary>
     public bool IsStopped { get; set; }
 

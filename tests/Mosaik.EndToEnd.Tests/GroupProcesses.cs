@@ -108,17 +108,6 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
         await Task.WhenAll(all.Select(static process => process.KillAsync()));
     }
 
-    /// <summary>Waits until the group has terminated on one replica, kills that replica, and returns its storage problem.</summary>
-    public async Task<string?> WaitForStorageProblemAsync(string key)
-    {
-        var process = _running.Single(p => p.Key == key);
-        await UntilAsync(() => process.Problem is not null, $"the end of the group in {key}");
-        lock (_lock)
-            _running.Remove(process);
-        await process.KillAsync();
-        return process.Problem;
-    }
-
     /// <summary>Stops every replica by SIGTERM, one after the other, and starts each again before the next one.</summary>
     public async Task RestartAllAsync()
     {
@@ -221,9 +210,6 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
                 break;
             case "whole":
                 process.IsCompleteAndDurable = bool.Parse(rest);
-                break;
-            case "ended":
-                process.Problem = rest;
                 break;
             case "stopped":
                 process.IsStopped = true;

@@ -35,7 +35,7 @@ public sealed class KilledGroupTests : IDisposable
     public Task Acknowledged_writes_survive_with_more_replicas_and_with_a_directory_deleted_each_round(int replicas, bool losesFolder) => RoundsAsync(replicas, losesFolder);
 
     [Fact(Skip = "see eng/scenarios/kill-replicas", SkipUnless = nameof(IsLong))]
-    public async Task A_directory_restored_from_a_stale_copy_is_rejected()
+    public async Task A_directory_restored_from_a_stale_copy_is_replaced()
     {
         await using var group = await StartAsync(3, DataOf);
         await group.KillAllAsync();
@@ -49,11 +49,9 @@ public sealed class KilledGroupTests : IDisposable
         Directory.Move(DataOf("copy"), DataOf("0"));
         foreach (var key in Keys(3))
             await group.StartAsync(key);
-        await group.WaitForWritesAsync(Writes); // the others find each other only through the stale replica, so it must not be killed earlier
-        Assert.Equal("OldCopy", await group.WaitForStorageProblemAsync("0"));
         await group.WaitForWritesAsync(Writes);
-        Directory.Delete(DataOf("0"), recursive: true);
-        await group.StartAsync("0");
+        await group.WaitForAllVotersAsync();
+        Assert.NotEmpty(Directory.GetFiles(DataOf("0"), "*.replaced-*", SearchOption.AllDirectories));
         await VerifyAndStopAsync(group);
     }
 

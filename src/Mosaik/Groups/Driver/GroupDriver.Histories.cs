@@ -96,7 +96,7 @@ internal sealed partial class GroupDriver
             return;
         gate.EndStep(_context.Now, _effects.Current);
         if (gate.NeedsId) // this node leads a history that has no id yet
-            gate.AssignId(_context.Random, WallTime, _context.Now, _effects.Current);
+            gate.AssignId(_localMember.Converted, _context.Random, WallTime, _context.Now, _effects.Current);
         if (gate.Claim is { HasWrites: true, History.AwaitsFirstWrite: true } && Journal is not null)
             _context.DirectoryLock?.OnFirstWrite();
         if (gate.NeedsWallTime) // the group has just had its first write, or gained a quorum

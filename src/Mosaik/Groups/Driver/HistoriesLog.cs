@@ -32,4 +32,8 @@ internal static partial class HistoriesLog
     [LoggerMessage(4305, LogLevel.Warning,
         "Group {Group:N}: an operator has made this node the only voter, with its log up to {Last}. Later writes of the lost voters are discarded.")]
     public static partial void Recovered(ILogger logger, GroupId group, LogCursor last);
+
+    [LoggerMessage(4306, LogLevel.Warning,
+        "Group {Group:N}: the directory on this node is a stale copy, because {Evidence}. This node sets the files aside, and copies the group from the other members.")]
+    public static partial void StaleCopyDiscarded(ILogger logger, GroupId group, string evidence);
 }

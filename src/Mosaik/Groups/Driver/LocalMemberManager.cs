@@ -46,6 +46,9 @@ internal sealed class LocalMemberManager(
     public TakeoverDriver? Takeover { get; } =
         (context.DirectoryLock = storage?.CreateLock(context, isLeaving)) is { } directoryLock ? new(context, directoryLock) : null;
 
+    /// <summary>The log that the current member has converted at its start, or null.</summary>
+    public ConvertedLog? Converted { get; private set; }
+
     public MemberPhase Phase => _lifecycle.Phase;
 
     public bool MustRestart => Phase == MemberPhase.Restarting;
@@ -68,7 +71,7 @@ internal sealed class LocalMemberManager(
     private bool IsRejoinDue => context.Now >= _rejoinTimer.Deadline;
 
     // A conflict of the definition, or of the layouts (the schemas of the serialized types), with those of the existing group.
-    private GroupSuspension? ConfigurationConflict => Definitions.Conflict ?? context.Layouts?.Conflict;
+    private GroupSuspension? ConfigurationConflict => Definitions.Conflict ?? context.Layouts?.Conflict ?? _conversion.Conflict;
 
     /// <summary>Resolves the group's id, and opens its directory unless the node is suspended.</summary>
     /// <returns>The settings of the new member, and its replayed journal if it has one.</returns>
@@ -103,6 +106,7 @@ internal sealed class LocalMemberManager(
         var journal = _disk is not null && Definitions.Conflict is null && _lifecycle.MayOpenJournal && Takeover is not { IsHolder: false }
             ? await OpenJournalAsync(_disk, components, settings, shouldConvert: conversionTargetId == context.GroupId).ConfigureAwait(false)
             : null;
+        Converted = conversionTargetId == context.GroupId && Definitions.Resolution.ConversionSource is { } source ? ConversionRule.Describe(source) : null;
         if (Takeover is not null && journal is null)
             settings = settings with { IsVoter = false, IsDurable = false };
 
@@ -122,6 +126,7 @@ internal sealed class LocalMemberManager(
             return;
         context.Layouts?.RemoveDepartedPeers(core, bonds);
         Definitions.Advance(core);
+        _conversion.CheckLateSource(hasEntries: !core.LogPosition.Index.IsZero, Definitions, bonds);
         if (Definitions.Resolution.Id != context.GroupId || Definitions.RequiredFormat is not null)
             _lifecycle.RequestRestart();
         Takeover?.Advance(core, bonds, MayOpenJournal && !isLeaving());
@@ -181,7 +186,11 @@ internal sealed class LocalMemberManager(
         if (gate.PendingDiscard is not { } discard)
             return;
         var isRequestedLocally = discard.Peer == context.LocalId;
-        if (!_lifecycle.TryDiscardHistory(discard, isRequestedLocally) || isRequestedLocally)
+        if (!_lifecycle.TryDiscardHistory(discard, isRequestedLocally))
+            return;
+        if (discard.StaleCopyEvidence is { } evidence)
+            HistoriesLog.StaleCopyDiscarded(context.Logger, context.GroupId, evidence);
+        if (isRequestedLocally)
             return;
         if (discard.HasWrites)
             HistoriesLog.Replaced(context.Logger, context.GroupId, discard.Peer, discard.DiscardedHistoryId);

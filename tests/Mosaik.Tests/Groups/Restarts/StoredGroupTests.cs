@@ -245,25 +245,6 @@ public sealed class StoredGroupTests : IDisposable
     });
 
     [Fact]
-    public void A_directory_restored_from_a_stale_copy_is_rejected_permanently() => _stored.Run(async () =>
-    {
-        var (hosts, groups) = await ClusterAsync();
-        var copy = _stored.Copy(hosts[0].Disk!);
-        await WriteAsync(groups[0], 5);
-        await World.DelayAsync(3);
-        await _stored.CutPowerAsync(hosts);
-        hosts[0].Disk = copy;
-        groups = await RestartAsync(hosts, Three);
-        Assert.Equal(StorageProblem.OldCopy, (await _stored.FailureAsync(groups[0])).Problem);
-        await World.UntilAsync(() => groups[1].IsOnline, 30, "the others go on");
-        await WriteAsync(groups[1], 1);
-
-        await _stored.StopAsync(hosts[0]);
-        await _stored.CutPowerAsync(hosts[1..]);
-        Assert.Equal(StorageProblem.OldCopy, (await _stored.FailureAsync((await RestartAsync([hosts[0]], Three))[0])).Problem);
-    });
-
-    [Fact]
     public void A_disk_failure_terminates_the_group_only_on_its_node() => _stored.Run(async () =>
     {
         var (hosts, groups) = await ClusterAsync();

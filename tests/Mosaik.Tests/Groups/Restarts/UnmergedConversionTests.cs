@@ -1,5 +1,6 @@
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Histories;
 using Host = Mosaik.Tests.Groups.Restarts.StoredWorld.Host;
 
 namespace Mosaik.Tests.Groups.Restarts;
@@ -107,6 +108,70 @@ public sealed class UnmergedConversionTests : IDisposable
         Assert.DoesNotContain(hosts.SelectMany(static host => host.Log.Lines), static line => line.Id == MergesBeforeConversion);
     });
 
+    [Theory, InlineData(1), InlineData(2)]
+    public void A_late_member_with_unmerged_writes_is_suspended_until_the_operator_gives_them_up(int lateCount) => _world.Run(async () =>
+    {
+        var hosts = await _world.StartAsync(3 + lateCount);
+        var (early, late) = (hosts[..3], hosts[3..]);
+        var maps = Array.ConvertAll(hosts, static host => host.Node.Collections.Map<int, int>("keys", AvailableCollection));
+        await maps[0].SetAsync(0, 0);
+        await _world.World.DelayAsync(10);
+        _world.World.Partition(early.Select(static host => host.Node), late.Select(static host => host.Node));
+        await _world.World.DelayAsync(30);
+        await maps[0].SetAsync(1, 1);
+        await maps[3].SetAsync(2, 2);
+        await _world.World.DelayAsync(1);
+        await Task.WhenAll(late.Select(_world.StopAsync));
+        await ConvertAsync(early);
+
+        for (var start = 0; start < 2; start++)
+        {
+            await RestartAsync(hosts, replicas: 3); // the history on the disks has the record
+            Array.ForEach(hosts, static host => host.Node.Collections.Map<int, int>("keys"));
+            await _world.World.DelayAsync(60);
+            Assert.All(early, static host => Assert.True(host.Node.CheckReadiness().IsReady));
+            Assert.All(late, host => Assert.Contains($"delete the directory groups/{maps[3].GroupId}", $"{host.Node.CheckReadiness()}", StringComparison.Ordinal));
+        }
+
+        await RestartAsync(late, replicas: 3);
+        var accepted = late[0].Node.Collections.Map<int, int>("keys", new() { AllowEmptyStart = true });
+        await accepted.CatchUpAsync();
+        Assert.Equal([0, 1], accepted.Select(static entry => entry.Key).Order());
+    });
+
+    [Theory, InlineData(0), InlineData(1), InlineData(3000)]
+    public void A_late_member_that_is_only_behind_joins(int laterWrites) => _world.Run(async () =>
+    {
+        var hosts = await _world.StartAsync(4);
+        var maps = Array.ConvertAll(hosts, static host => host.Node.Collections.Map<int, int>("keys", AvailableCollection));
+        await Task.WhenAll(maps.Select(static async map => await map.When.Online()));
+        await maps[0].SetAsync(-1, -1);
+        await _world.World.DelayAsync(10);
+
+        // The others continue in a later term, and many writes compact the member's term away.
+        var late = Array.FindIndex(hosts, static host => host.Node.Groups.Drivers[0].Status.Current.IsLeader);
+        await _world.StopAsync(hosts[late]);
+        await _world.World.DelayAsync(10);
+        for (var key = 0; key < laterWrites; key++)
+            await maps[(late + 1) % 4].SetAsync(key, key);
+        await ConvertAsync([.. hosts.Except([hosts[late]])]);
+
+        await RestartAsync([hosts[late]], replicas: 3);
+        var joined = hosts[late].Node.Collections.Map<int, int>("keys");
+        await joined.CatchUpAsync();
+        Assert.Equal(laterWrites + 1, joined.Count);
+    });
+
+    [Fact]
+    public void A_history_of_the_first_version_that_recorded_its_conversion_is_read()
+    {
+        var history = Assert.IsType<GroupHistory>(GroupHistory.Decode(Convert.FromBase64String(File.ReadAllText(Repository.Vectors("converted-history-1.txt")))));
+        var converted = Assert.IsType<ConvertedLog>(history.Converted);
+        Assert.Equal([new(new Term(9), new LogIndex(300)), new LogCursor(Term.One, new LogIndex(7))], converted.TermEnds);
+        Assert.Equal((42UL, null), (converted.Origin, history.Hold));
+        Assert.Same(converted, (history with { Converted = null }).Merge(history).Converted); // Mosaik 0.3 forwards a history without the record
+    }
+
     private static Group<long, Unit, long>[] Join(Host[] hosts, GroupOptions options) =>
         Array.ConvertAll(hosts, host => host.Node.Groups.Join(StoredWorld.Key, static () => new Tally(), options with { RepeatableCalls = true }));
 
@@ -114,6 +179,13 @@ public sealed class UnmergedConversionTests : IDisposable
     {
         for (var i = 0; i < sideCount - 1; i++)
             _world.World.Partition([hosts[i].Node], hosts[(i + 1)..].Select(static host => host.Node));
+    }
+
+    private async Task ConvertAsync(Host[] hosts)
+    {
+        await RestartAsync(hosts, replicas: 3);
+        Array.ForEach(hosts, static host => host.Node.Collections.Map<int, int>("keys"));
+        await _world.World.UntilAsync(() => Array.TrueForAll(hosts, static host => host.Node.CheckReadiness().IsReady), 90, "the replicas have converted the map");
     }
 
     private async Task RestartAsync(Host[] hosts, int replicas)

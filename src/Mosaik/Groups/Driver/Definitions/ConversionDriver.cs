@@ -1,18 +1,25 @@
 using Microsoft.Extensions.Logging;
+using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
 /// Merges conversion sources that differ, before one of them is converted. The member with the latest source finds the difference, and
-/// announces it until all members have the same log. They run their sources for that long. Used only on the group's event loop.
+/// announces it until all members have the same log. They run their sources for that long. A member that arrives after the conversion
+/// can no longer merge, so it is suspended if its source has other entries. Used only on the group's event loop.
 /// </summary>
 internal sealed partial class ConversionDriver(GroupContext context, OpenGroupRegistration registration)
 {
     private IRunningSource? _source;
-    private bool _hasFoundDifference;
+    private ConvertedLog? _converted; // learned from a handshake, and kept because a suspended member has no bonds
+    private bool _hasFoundDifference, _hasJoined;
+
+    /// <summary>Why the member must not join the converted group, or null.</summary>
+    public GroupSuspension? Conflict { get; private set; }
 
     public bool IsRunningSource => _source is not null;
 
@@ -49,6 +56,20 @@ internal sealed partial class ConversionDriver(GroupContext context, OpenGroupRe
         }
 
         return !_hasFoundDifference && !_source.IsMerging && !members.Exists(static group => group.HasFlags(GroupStateFlags.Unmerged));
+    }
+
+    /// <summary>Updates <see cref="Conflict"/>. It runs before the member can store an entry, after which no start reads the source again.</summary>
+    public void CheckLateSource(bool hasEntries, DefinitionDriver definitions, BondManager bonds)
+    {
+        _hasJoined |= hasEntries;
+        if (_hasJoined || context.Definition.AllowsEmptyStart || definitions is not { Resolution.ConversionSource: { } source, Scan: { } scan })
+            return;
+        foreach (var bond in bonds.All)
+            _converted ??= bond.Extension?.History?.History?.Converted;
+        var runsOnFormerPeer = false;
+        foreach (var group in definitions.PeerGroups)
+            runsOnFormerPeer |= group is { IsRunning: true, Peer: { } peer } && group.Id == context.GroupId && scan.ConversionSourceMembers.Contains(peer);
+        Conflict = _converted is null || ConversionRule.MayJoinLate(_converted, source, runsOnFormerPeer) ? null : ConflictText.CreateUnmergedSuspension(source.Id);
     }
 
     /// <summary>Stops the source, if it runs.</summary>

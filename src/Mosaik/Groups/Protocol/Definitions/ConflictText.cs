@@ -71,6 +71,13 @@ internal static class ConflictText
             new(SuspensionKind.DefinitionConflict, $"it exists {location} {difference}", remedy);
     }
 
+    /// <summary>Creates the status of a member whose conversion source has entries that the converted group may lack.</summary>
+    public static GroupSuspension CreateUnmergedSuspension(GroupId source) => new(
+        SuspensionKind.DefinitionConflict,
+        "the other replicas have converted it without this node, which has writes from the time without Replicas that they may lack",
+        $"save those writes with 'mosaik group export {source} FILE --data DIR' and import what you need, then delete the directory groups/{source} and "
+        + "restart this node. To leave the writes behind, set AllowEmptyStart");
+
     /// <summary>Describes the announced settings of a group. A null safety mode is Strict.</summary>
     public static string DescribeSettings(string description, Safety? safety) =>
         $"\"{WireNames.FormatForDisplay(description)}\" with the safety mode {safety?.SettingValue ?? "Strict"}";

@@ -72,6 +72,9 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// <summary>The latest hold, which may have been released, or null if the history has never been held.</summary>
     public HistoryHold? Hold { get; init; }
 
+    /// <summary>The log without a quorum from which the original history was converted, or null if none is recorded.</summary>
+    public ConvertedLog? Converted { get; init; }
+
     /// <summary>The hold that makes the members reject all calls, or null.</summary>
     public HistoryHold? ActiveHold => Hold is { IsReleased: false } ? Hold : null;
 
@@ -102,6 +105,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             RecoveryTerm = term,
             SkippedRanges = predecessor?.SkippedRanges ?? [],
             CopiedAt = predecessor?.CopiedAt ?? 0,
+            Converted = predecessor?.Converted,
 
             // Inherit at most half of the limit, which leaves room for the ids that are superseded later.
             SupersededIds = [.. (predecessor?.SupersededIds ?? []).TakeLast(MaxSuperseded / 2), predecessor?.Id ?? NoId],
@@ -123,6 +127,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             SkippedRanges = reader.IsAtEnd ? [] : [.. reader.ReadList(MaxSkippedRanges, static (ref r) => (r.ReadUInt64(), r.ReadUInt64()))],
             CopiedAt = reader.IsAtEnd ? 0 : (long)reader.ReadUInt64(MaxTime),
             Hold = !reader.IsAtEnd && reader.ReadBool() ? HistoryHold.Read(ref reader) : null,
+            Converted = reader.IsAtEnd ? null : ConvertedLog.Read(ref reader),
         };
         return reader.Require(history.Id != NoId) ? history : null;
     }
@@ -142,7 +147,8 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         writer.WriteBool(FencedBy is not null);
         writer.WriteRaw(FencedBy?.ToByteArray());
         writer.WriteBool(IsUnconfirmedRestore);
-        if (!SkippedRanges.IsEmpty || CopiedAt > 0 || Hold is not null) // the remaining fields are optional
+        var reachesHold = Hold is not null || Converted is not null; // the remaining fields are optional
+        if (!SkippedRanges.IsEmpty || CopiedAt > 0 || reachesHold)
             writer.WriteCount(SkippedRanges.Length);
         foreach (var (after, before) in SkippedRanges)
         {
@@ -150,11 +156,12 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             writer.WriteUInt64(before);
         }
 
-        if (CopiedAt > 0 || Hold is not null)
+        if (CopiedAt > 0 || reachesHold)
             writer.WriteUInt64((ulong)CopiedAt);
-        if (Hold is not null)
-            writer.WriteBool(true);
+        if (reachesHold)
+            writer.WriteBool(Hold is not null);
         Hold?.Write(ref writer);
+        Converted?.Write(ref writer);
         return writer.ToArrayAndDispose();
     }
 
@@ -225,6 +232,8 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             merged = merged with { SkippedRanges = younger.SkippedRanges };
         if (younger.CopiedAt > merged.CopiedAt)
             merged = merged with { CopiedAt = younger.CopiedAt };
+        if (merged.Converted is null && younger.Converted is not null)
+            merged = merged with { Converted = younger.Converted };
         if (HistoryHold.GetLatest(merged.Hold, younger.Hold) != merged.Hold)
             merged = merged with { Hold = younger.Hold };
         return younger.FencedBy is { } fencingId ? merged.WithFence(fencingId) : merged;

@@ -19,4 +19,8 @@ internal sealed record HistoryConflict(UniqueId OtherHistoryId, PeerId? Peer, bo
 /// Whether the winning history has writes. If so, this node must wait for that data when it rejoins, instead of bootstrapping an empty
 /// group.
 /// </param>
-internal sealed record HistoryDiscard(PeerId Peer, UniqueId DiscardedHistoryId, bool HasWrites, bool AwaitsData);
+internal sealed record HistoryDiscard(PeerId Peer, UniqueId DiscardedHistoryId, bool HasWrites, bool AwaitsData)
+{
+    /// <summary>What proves that the member has started from a stale copy of its directory, or null if the discard has another cause.</summary>
+    public string? StaleCopyEvidence { get; init; }
+}

@@ -115,6 +115,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             core.Receive(from, message, now, effects);
             if (effects.ConflictingLeader is not null)
                 OnConflictingLeader(from, now, effects);
+            else if (effects.IsStaleRestore && machine.CanReset)
+                DiscardStaleCopy(now, effects);
             else if (_history is null)
                 RefreshClaim(now, effects); // a member without a history adopts the history of the first leader that it follows
         }
@@ -157,12 +159,12 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         RefreshClaim(now, effects);
     }
 
-    /// <summary>Creates the history id: the hash of the first log entry for a new group, or a random id for a group from an old release.</summary>
-    public void AssignId(RandomSource random, DateTimeOffset wallTime, TimeSpan now, RaftEffects effects)
+    /// <summary>Creates the history id: the hash of the first log entry for a new group, or a random id for a converted or an old group.</summary>
+    public void AssignId(ConvertedLog? converted, RandomSource random, DateTimeOffset wallTime, TimeSpan now, RaftEffects effects)
     {
         _history = _bootstrapEntryHash is { } id
             ? GroupHistory.CreateBootstrapped(id, wallTime)
-            : GroupHistory.CreateWithRetroactiveId(UniqueId.Random(random), wallTime);
+            : GroupHistory.CreateWithRetroactiveId(UniqueId.Random(random), wallTime) with { Converted = converted };
         Reevaluate(now, effects);
     }
 
@@ -285,6 +287,14 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             (effects.TerminationReason, PendingDiscard) = (null, CreateDiscard(_peers[leader]));
         }
 
+        Reevaluate(now, effects);
+    }
+
+    // The member overrides the core's request to terminate. It returns with a new incarnation, which has never voted or acknowledged an entry.
+    private void DiscardStaleCopy(TimeSpan now, RaftEffects effects)
+    {
+        PendingDiscard = new HistoryDiscard(self.PeerId, Claim.Id, _hasApplicationWrites, AwaitsData: true) { StaleCopyEvidence = effects.TerminationReason };
+        (effects.TerminationReason, effects.IsStaleRestore) = (null, false);
         Reevaluate(now, effects);
     }
 
