@@ -1,7 +1,7 @@
-using System.Threading.Channels;
 using Mosaik.Streams;
 using Mosaik.Streams.Protocol;
 using Mosaik.Testing;
+using Mosaik.Waiting;
 
 namespace Mosaik.Tests.Streams;
 
@@ -279,10 +279,17 @@ public sealed class WriteCycleTests : IDisposable
     {
         if (reader == "channel")
         {
-            var channel = Channel.CreateBounded<Hop>(4);
-            _ = ReadAsync("foreach", node, stream, async step => await channel.Writer.WriteAsync(step), options);
+            var source = node.Streams.Consume(stream, options ?? Reading);
+            var channel = new Mailbox<Hop>(capacity: 4, source.Driver.Context.Scheduler); // a Channel would resume its writer outside the simulation
+            _ = PumpAsync();
             while (true)
-                await handle(await channel.Reader.ReadAsync());
+                await handle(await channel.ReadAsync());
+
+            async Task PumpAsync()
+            {
+                await foreach (var step in source)
+                    await channel.PostAsync(step);
+            }
         }
 
         if (reader == "handler")
