@@ -40,7 +40,7 @@ public sealed partial class PriorityOrderTests
             Assert.True(queue.IsEmpty);
             await queue.SetAsync(new(5), 1, 0);
             await queue.SetAsync(new(5), 2, 0);
-            await AssertRefusedAsync(queue.SetAsync(new(9), 3, 0), "IComparable of PriorityOrderTests.Cheapest");
+            await AssertRefusedAsync(queue.SetAsync(new(9), 3, 0), "Cheapest gives this priority another place");
             await AssertRefusedAsync(queue.UpdatePriorityAsync(1, new(4)), "ByComparer");
             await AssertRefusedAsync(queue.RemoveRangeAsync(PriorityRange.Below(new Cheapest(7))), "ByComparer");
 
