@@ -48,7 +48,11 @@ internal sealed partial class ReadinessProbe(RequestDelegate next, ILoggerFactor
         // A new reason is logged at most once a second, and an unchanged one at most every 30 s.
         var reason = $"{string.Join(". ", sentences)}.";
         if ((_repeatLimiter.ShouldLog(nameof(LogNotReady), out _) || reason != _loggedReason) && _logLimiter.ShouldLog(nameof(LogNotReady), out _))
-            LogNotReady(_logger, _loggedReason = reason);
+        {
+            _loggedReason = reason;
+            LogNotReady(_logger, reason);
+        }
+
         context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
         context.Response.ContentType = "text/plain; charset=utf-8";
         context.Response.Headers.CacheControl = "no-store, no-cache";

@@ -87,10 +87,10 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         {
             await _broadcast.SendAsync(TagPrefix + tag, CancellationToken.None).ConfigureAwait(false);
         }
-        catch (ChannelClosedException)
+        catch (ChannelClosedException e)
         {
             if (!_node.Discovery.Driver.InitialSync.IsStandalone)
-                throw new NetworkClosedException();
+                throw new NetworkClosedException(e);
         }
     }
 
