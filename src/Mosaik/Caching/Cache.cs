@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 using Mosaik.Caching.Driver;
 using Mosaik.Caching.Protocol;
 using Mosaik.Codecs.Protocol;
-using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Driver;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;

@@ -170,7 +170,7 @@ public sealed partial class NetworkCollections
             MigrationPlan.Create<KeyValuePair<TKey, TValue>>(
                 entry => MapCommands<TKey, TValue>.EncodeSet(entry, valueCodec), MapCommands<TKey, TValue>.EncodeClear),
             reopen: adopted => OpenMap<TKey, TValue>(store, adopted, isWriter), formats: formats,
-            createCheck: CommandCheck.CreateFactory(CreateCore, (uint)MapCore.Command.Remove, KeyForms<TKey>.Instance));
+            createCheck: CommandCheck.CreateFactory(CreateCore, (uint)MapCore.Command.Remove, Driver.KeyForms<TKey>.Instance));
     }
 
     private Driver.CollectionHandleContext OpenVec<T>(StoreId store, CollectionOptions? options, bool isWriter)
@@ -193,7 +193,7 @@ public sealed partial class NetworkCollections
             CollectionKind.Set, store, options, isWriter, CreateCore, types: [typeof(T)], valueCodec: null, keyParts: [DescribeKeyType<T>("element")],
             MigrationPlan.Create<T>(SetCommands<T>.EncodeAdd, SetCommands<T>.EncodeClear) with { IgnoresDuplicates = true },
             reopen: adopted => OpenSet<T>(store, adopted, isWriter),
-            createCheck: CommandCheck.CreateFactory(CreateCore, (uint)SetCore.Command.Remove, KeyForms<T>.Instance));
+            createCheck: CommandCheck.CreateFactory(CreateCore, (uint)SetCore.Command.Remove, Driver.KeyForms<T>.Instance));
     }
 
     private Driver.CollectionHandleContext OpenRegister<T>(CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter)
@@ -230,7 +230,7 @@ public sealed partial class NetworkCollections
             MigrationPlan.Create<PriorityEntry<TPriority, TKey, TValue>>(
                 entry => QueueCommands<TPriority, TKey, TValue>.EncodeSet(entry, valueCodec), QueueCommands<TPriority, TKey, TValue>.EncodeClear),
             reopen: adopted => OpenPriorityQueue<TPriority, TKey, TValue>(store, capacity, adopted, isWriter), formats: formats,
-            createCheck: CommandCheck.CreateFactory(CreateCore, (uint)QueueCore.Command.Remove, KeyForms<TKey>.Instance, priorityCheck));
+            createCheck: CommandCheck.CreateFactory(CreateCore, (uint)QueueCore.Command.Remove, Driver.KeyForms<TKey>.Instance, priorityCheck));
     }
 
     private static (string, LayoutUse, PostcardConverter) DescribeKeyType<T>(string role) => (role, LayoutUse.Key, CanonicalCodec<T>.Instance.Converter);

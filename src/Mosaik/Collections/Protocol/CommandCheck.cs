@@ -10,14 +10,14 @@ namespace Mosaik.Collections.Protocol;
 /// <param name="keys">The forms of the keys, or null if each key has only one.</param>
 /// <param name="findPriorityProblem">Returns why a priority would be misordered. It is null if none can be.</param>
 internal sealed class CommandCheck(
-    CollectionCore core, uint removeTag, CollectionState state, KeyForms? keys, Func<ReadOnlyMemory<byte>, string?>? findPriorityProblem)
+    CollectionCore core, uint removeTag, CollectionState state, IKeyForms? keys, Func<ReadOnlyMemory<byte>, string?>? findPriorityProblem)
 {
     // The form in which the earlier commands have added each key, by its normalized bytes.
     private readonly Dictionary<byte[], byte[]> _newKeys = new(EncodedKeyComparer.Instance);
 
     /// <summary>Returns a factory of checks, or null if the types need none.</summary>
     public static Func<CollectionState, CommandCheck>? CreateFactory(
-        Func<CollectionCore> createCore, uint removeTag, KeyForms? keys, Func<CollectionState, Func<ReadOnlyMemory<byte>, string?>>? priorities = null) =>
+        Func<CollectionCore> createCore, uint removeTag, IKeyForms? keys, Func<CollectionState, Func<ReadOnlyMemory<byte>, string?>>? priorities = null) =>
         keys is null && priorities is null ? null : state => new(createCore(), removeTag, state, keys, priorities?.Invoke(state));
 
     /// <summary>Gives each key of a command the form that the collection already has, and returns why the command would give a wrong result, or null.</summary>

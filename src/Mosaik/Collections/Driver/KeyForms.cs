@@ -1,14 +1,13 @@
 using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
-namespace Mosaik.Collections.Protocol;
+namespace Mosaik.Collections.Driver;
 
-/// <summary>
-/// Finds keys that are equal in .NET, although their bytes differ: decimals with other scales, and times of other kinds. Each such encoding
-/// is a <i>form</i> of the key. Replicas compare bytes, as Rust nodes and stored logs do, so a handle must look for the form that is stored.
-/// </summary>
-internal abstract class KeyForms
+/// <summary>Numbers and encodes the forms of keys (see <see cref="IKeyForms"/>).</summary>
+/// <remarks>The form of a local time depends on the time zone, so a state machine must not use this class.</remarks>
+internal static class KeyForms
 {
     private const int MaxScale = 28;
 
@@ -18,16 +17,10 @@ internal abstract class KeyForms
     [ThreadStatic]
     private static long RemainingDigits, FormCount;
 
-    protected static PostcardSerializer Serializer { get; } = KeyNormalizer.CreateSerializer(
+    public static PostcardSerializer Serializer { get; } = KeyNormalizer.CreateSerializer(
         static number => AddZeros(KeyNormalizer.TrimZeros(number)), static time => DateTime.SpecifyKind(time, Kinds[TakeDigit(Kinds.Length)]));
 
-    /// <summary>Returns the same bytes for all forms of a key.</summary>
-    public abstract byte[] Normalize(ReadOnlySpan<byte> key);
-
-    /// <summary>Returns the items whose keys are forms of a key.</summary>
-    public abstract List<StoredItem> FindStored(Tree<StoredItem> items, ReadOnlySpan<byte> key);
-
-    protected static byte[] Encode<T>(PostcardConverter<T> converter, T key, long form, out long formCount)
+    public static byte[] Encode<T>(PostcardConverter<T> converter, T key, long form, out long formCount)
     {
         (RemainingDigits, FormCount) = (form, 1);
         try
@@ -53,26 +46,26 @@ internal abstract class KeyForms
 }
 
 /// <summary>The forms of the keys of one type.</summary>
-internal sealed class KeyForms<T> : KeyForms
+internal sealed class KeyForms<T> : IKeyForms
 {
     /// <summary>The shared instance, or null if each key of the type has only one form.</summary>
     public static KeyForms<T>? Instance { get; } = KeyRules.Contains<T>(typeof(decimal)) || KeyRules.Contains<T>(typeof(DateTime)) ? new() : null;
 
     /// <summary>A converter that writes the same bytes as <see cref="Normalize"/>.</summary>
-    public PostcardConverter<T> Converter { get; } = Serializer.GetConverter<T>();
+    public PostcardConverter<T> Converter { get; } = KeyForms.Serializer.GetConverter<T>();
 
     // A key that only another release can decode equals no key of this release.
-    public override byte[] Normalize(ReadOnlySpan<byte> key) =>
+    public byte[] Normalize(ReadOnlySpan<byte> key) =>
         Converter.TryDecode(key, out var value).IsSuccess ? Converter.Encode(in value!) : key.ToArray(); // decoding has succeeded
 
-    public override List<StoredItem> FindStored(Tree<StoredItem> items, ReadOnlySpan<byte> key)
+    public List<StoredItem> FindStored(Tree<StoredItem> items, ReadOnlySpan<byte> key)
     {
         List<StoredItem> found = [];
         if (!Converter.TryDecode(key, out var value).IsSuccess)
             return found;
 
         // The number of forms grows exponentially with the key's members, so reading all items can be cheaper than trying all forms.
-        var normalized = Encode(Converter, value!, form: 0, out var formCount); // decoding has succeeded
+        var normalized = KeyForms.Encode(Converter, value!, form: 0, out var formCount); // decoding has succeeded
         if (formCount > items.Count)
         {
             foreach (var item in items)
@@ -86,7 +79,7 @@ internal sealed class KeyForms<T> : KeyForms
 
         for (var form = 0; form < formCount; form++)
         {
-            if (items.TryFind(new KeyProbe(Encode(Converter, value!, form, out _)), out var item) && !found.Exists(other => StoredItem.CompareKeys(other, item) == 0)) // decoded above
+            if (items.TryFind(new KeyProbe(KeyForms.Encode(Converter, value!, form, out _)), out var item) && !found.Exists(other => StoredItem.CompareKeys(other, item) == 0)) // decoded above
                 found.Add(item);
         }
 
