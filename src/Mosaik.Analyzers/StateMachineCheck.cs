@@ -60,7 +60,10 @@ internal static class StateMachineCheck
         {
             _ when Effects.IsBlocking(operation) => "blocks the group, which applies no other command meanwhile. Wait outside Apply.",
             _ when Effects.IsInputOrOutput(operation) || Effects.StartsAsynchronousWork(operation) || IsCallback(operation, frame, source) =>
-                "runs on every member, and again after a restart. Put inputs into the command, and publish results from WatchAsync.",
+                "runs on every member, and again after a restart. Put inputs into the command, and publish results with context.Enqueue.",
+            IInvocationOperation { TargetMethod: { Name: "Enqueue", ContainingType.Name: "ApplyContextExtensions" } }
+                when context.ContainingSymbol.ContainingType is { IsAbstract: false } machine && !machine.AllInterfaces.Any(static each => each.Name == "IJobPublisher") =>
+                "stops the group, because the state machine declares no work queues. Implement IJobPublisher, and list the queue in WorkQueues.",
             _ when Throws(operation) && IsRejection(operation, frame, context.ContainingSymbol.ContainingType) =>
                 "stops the group on every member, also after a restart. Reply with an error, or ignore the command.",
             _ => null,

@@ -1,6 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Hosting.Driver;
 using Mosaik.Hosting.Settings;
+using Mosaik.Jobs;
 using Mosaik.Primitives;
 
 namespace Mosaik.Hosting;
@@ -37,7 +38,7 @@ public sealed partial class MosaikBuilder
             name,
             starter => starter.Network.Groups.Join(
                 options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key),
-                machineFactory: () => machine(starter.Services)),
+                machineFactory: () => OpenWorkQueues(machine(starter.Services), starter)),
             (component, resolve) => DescribeGroup(component, resolve, configure));
 
     /// <summary>
@@ -58,7 +59,7 @@ public sealed partial class MosaikBuilder
             name,
             starter => starter.Network.Groups.Join(
                 options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key),
-                machineFactory: () => machine(starter.Services)),
+                machineFactory: () => OpenWorkQueues(machine(starter.Services), starter)),
             (component, resolve) => DescribeGroup(component, resolve, configure));
 
     /// <summary>
@@ -77,6 +78,14 @@ public sealed partial class MosaikBuilder
         name,
         starter => starter.Network.Groups.Join(options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key)),
         (component, resolve) => DescribeGroup(component, resolve, configure));
+
+    /// <summary>Opens the queues for which a state machine has jobs, whatever the order of the registrations. A group needs them to replay its log.</summary>
+    private T OpenWorkQueues<T>(T machine, NodeStarter starter)
+    {
+        foreach (var name in (machine as IJobPublisher)?.WorkQueues ?? [])
+            _registration.Components.Find(component => component.Kind == "work queue" && component.Name == name)?.Open(starter.Services);
+        return machine;
+    }
 
     /// <summary>Returns a copy of the component that exposes the group's leadership to leader-only services.</summary>
     private static NodeComponent DescribeGroup<TCommand, TQuery, TResult>(

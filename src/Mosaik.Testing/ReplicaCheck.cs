@@ -3,6 +3,8 @@ using System.Globalization;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.States;
+using Mosaik.Groups.Protocol;
+using Mosaik.Jobs;
 using Mosaik.Primitives;
 
 namespace Mosaik.Testing;
@@ -105,10 +107,12 @@ internal sealed class ReplicaCheck<TCommand, TQuery, TResult, TReply>
         for (var first = start; first < _commands.Length; first += batchSize)
         {
             var count = Math.Min(batchSize, _commands.Length - first);
-            TReply[] expected = [.. Enumerable.Range(first, count).Select(index => Apply(reference, index, count: 1, isReplica: false)[0])];
-            var replies = Apply(replica, first, count, isReplica: true);
+            var (expectedJobs, jobs) = (new JobRecorder(reference), new JobRecorder(replica));
+            TReply[] expected = [.. Enumerable.Range(first, count).Select(index => Apply(reference, index, count: 1, isReplica: false, expectedJobs)[0])];
+            var replies = Apply(replica, first, count, isReplica: true, jobs);
             for (var i = 0; i < count; i++)
                 ThrowIfDifferent(expected[i], replies[i], "the reply", first + i + 1, rule);
+            ThrowIfDifferent(expectedJobs.Jobs, jobs.Jobs, "the jobs", first + count, rule);
             Compare(reference, replica, first + count, rule);
         }
     }
@@ -136,13 +140,17 @@ internal sealed class ReplicaCheck<TCommand, TQuery, TResult, TReply>
         return machine;
     }
 
-    private TReply[] Apply(IStateMachine<TCommand, TQuery, TResult> machine, int first, int count, bool isReplica)
+    private TReply[] Apply(IStateMachine<TCommand, TQuery, TResult> machine, int first, int count, bool isReplica, JobRecorder? jobs = null)
     {
         TCommand[] commands = [.. Enumerable.Range(first, count).Select(Decode)];
         var replies = new TReply[count];
         var term = new Term(1);
         var lastLogEntry = new LogCursor(term, new((ulong)(isReplica ? _commands.Length + 1 : first + count))); // differs between members
-        var context = new ApplyContext(default, default, new(term, new((ulong)first)), term, lastLogEntry) { Time = StartTime.AddMinutes(first / BatchSize) };
+        var context = new ApplyContext(default, default, new(term, new((ulong)first)), term, lastLogEntry)
+        {
+            Time = StartTime.AddMinutes(first / BatchSize),
+            Jobs = jobs,
+        };
         var culture = CultureInfo.CurrentCulture;
         CultureInfo.CurrentCulture = isReplica ? _replicaCulture : culture;
         try
@@ -180,4 +188,18 @@ internal sealed class ReplicaCheck<TCommand, TQuery, TResult, TReply>
     private TCommand Decode(int index) => _codec.TryDecode(_commands[index], out var command)
         ? command
         : throw new InvalidOperationException($"Command {index + 1} cannot be read back by the state machine's codec.");
+
+    private sealed record RecordedJob(string Queue, object? Value, object? Options);
+
+    private sealed class JobRecorder(object machine) : IJobSink
+    {
+        public List<RecordedJob> Jobs { get; } = [];
+
+        public void Enqueue(string queue, object? value, object? options)
+        {
+            if (machine is not IJobPublisher publisher || !publisher.WorkQueues.Contains(queue, StringComparer.Ordinal))
+                MissingOutbox.Instance.Enqueue(queue, value, options);
+            Jobs.Add(new(queue, value, options));
+        }
+    }
 }

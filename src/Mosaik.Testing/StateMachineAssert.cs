@@ -9,7 +9,7 @@ namespace Mosaik.Testing;
 public static class StateMachineAssert
 {
     /// <summary>
-    /// Applies commands to several instances of a state machine, and compares their typed states and query results after each command. The
+    /// Applies commands to several instances of a state machine, and compares their typed states, jobs and query results after each command. The
     /// instances differ in their culture, in their batches, and in whether they start from a snapshot that was read while commands arrived.
     /// </summary>
     /// <typeparam name="TCommand">The type of the commands.</typeparam>

@@ -308,7 +308,9 @@ public sealed partial class Network
             Collections.DecodedCache.MaxBytes = limit;
             return Collections.DecodedCache.Bytes;
         };
-        _jobs = new NetworkJobs(services, CreateLogger("Jobs"));
+        var jobsLogger = CreateLogger("Jobs");
+        _jobs = new NetworkJobs(services, jobsLogger);
+        context.CreateOutbox = (machine, options) => Mosaik.Jobs.Driver.Outbox.GroupOutbox.Create(machine, options, services, jobsLogger);
         Local.Router.Register(WireProtocol.QueueClients, new ClientServer(context, _jobs));
         AddMonitor();
         return subsystem;

@@ -1,6 +1,6 @@
 // A program of a user that is published as a native one: what is found by reflection alone is missing there, and shows only when
 // the program runs. Streams of nested types, criteria over an enum, a shared subscription with a key, a group whose commands are classes
-// of one family, a typed state, a JSON map, functions and a database.
+// of one family, a typed state, an outbox, a JSON map, functions and a database.
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
@@ -52,6 +52,8 @@ var areRowsRight = await IsKeptAsync(Guid.NewGuid()) && await IsKeptAsync(DateOn
     && await IsKeptAsync(("a", OrderKind.Sell, Guid.NewGuid()));
 var areCallsRight = await IsCalledAsync(DatumFormat.Postcard, order) && await IsCalledAsync(DatumFormat.Json(NativeJson.Default), order.Lines[0]);
 
+var isJobRight = await IsPublishedAsync(new("x", 4));
+
 await using var corpus = shop.Collections.Database(
     "corpus", static schema => new IndexCorpus(schema, DatumFormat.Json(IndexCorpus.Json.Default)), new() { Safety = Safety.Majority(1) });
 var indexFaults = await corpus.FindFaultsAsync();
@@ -59,7 +61,7 @@ Array.ForEach(indexFaults, static index => Console.WriteLine($"wrong answer from
 
 Console.WriteLine($"{(RuntimeFeature.IsDynamicCodeSupported ? "with the runtime" : "native")}: received {order}, the sum is {sum}");
 Console.WriteLine($"the first node ran {started.TotalMilliseconds:F0} ms after the start of the process");
-return isOrderRight && isSharingRight && isBasketRight && isLineRight && areRowsRight && areCallsRight && indexFaults is [] && sum == 80 ? 0 : 1;
+return isOrderRight && isSharingRight && isBasketRight && isLineRight && areRowsRight && areCallsRight && isJobRight && indexFaults is [] && sum == 80 ? 0 : 1;
 
 // A key that cannot be read or encoded would send all orders to one member, so both members must get some.
 async Task<bool> IsSharedByKeyAsync()
@@ -103,6 +105,17 @@ async Task<bool> IsCalledAsync<T>(DatumFormat format, T value)
     {
         return $"{refusal.Error}" == $"{value}";
     }
+}
+
+async Task<bool> IsPublishedAsync(OrderLine line)
+{
+    var (safety, format) = (Safety.Majority(1), DatumFormat.Json(NativeJson.Default));
+    var received = new TaskCompletionSource<OrderLine>(TaskCreationOptions.RunContinuationsAsynchronously);
+    await using var queue = shop.Jobs.WorkQueue<OrderLine>("picking", new() { Safety = safety, Format = format, IsStored = false });
+    await using var publisher = shop.Groups.Join(GroupKey.Generate(), new LinePublisher(), new GroupOptions { Safety = safety, Format = format });
+    _ = queue.ProcessAsync((job, _) => Task.FromResult(received.TrySetResult(job.Value)));
+    await publisher.ExecuteAsync(line, new CallOptions());
+    return await received.Task == line;
 }
 
 async Task<bool> IsKeptAsync<TKey>(TKey key)

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
+using Mosaik.Groups.Protocol;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
@@ -40,6 +41,9 @@ public readonly record struct ApplyContext(
     /// on all members. The field stores the level minus one, so that the default is 1.
     /// </summary>
     internal int FeatureLevel { get => field + 1; init => field = value - 1; }
+
+    /// <summary>Receives the jobs of the commands. Null discards them.</summary>
+    internal IJobSink? Jobs { get; init; }
 
     /// <summary>Returns the context for the command that is <paramref name="commandCount"/> positions later in the same batch.</summary>
     internal ApplyContext Advance(int commandCount) =>

@@ -5,6 +5,7 @@ using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Driver.Reporting;
+using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Postcard;
@@ -317,7 +318,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     {
         ThrowIfDisposed();
         var codecs = _instance.Machine.Codecs;
-        var (encoded, totalBytes) = CommandEncoder.Encode(codecs.Command, commands, Options, deduplicatedCall?.Id);
+        var outbox = _instance.Machine.Outbox;
+        var (encoded, totalBytes) = CommandEncoder.Encode(codecs.Command, commands, Options, deduplicatedCall?.Id, outbox?.CreateHeader());
         var call = CreateCall(encoded, totalBytes, mode);
         call.Format = GetCallFormat(codecs);
         if (retry.Timeout != TimeSpan.Zero)
@@ -326,7 +328,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         // During a rolling upgrade, a member with an older release may be unable to decode the commands. Check now and before each retry.
         call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands.ToArray());
         Exception? backlogError = _driver.CallQueue.BacklogBytes is > 0 and var backlogBytes ? QuotaPort.CheckBacklog(backlogBytes) : null;
-        if ((backlogError ?? GetUpgradePendingError(commands)) is not { } error)
+        if ((backlogError ?? outbox?.CheckQuota(totalBytes) ?? (Exception?)GetUpgradePendingError(commands)) is not { } error)
             return Submit(call, cancellationToken);
         call.Fail(error);
         return call;
@@ -385,6 +387,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         if (reason == OfflineReason.NoLeader && _driver.Context.Migrator?.IsPending(Status.Core) == true)
             reason = OfflineReason.MigrationPending;
         var upgradeDetail = reason == OfflineReason.UpgradePending ? GetUpgradePendingError(commands)?.Detail : null; // a retry was held back
+        if (reason == OfflineReason.UpgradePending && _instance.Machine.Outbox is not null && Status.Core.ActiveLevel < OutboxHeader.Level)
+            upgradeDetail ??= "the state machine enqueues jobs, so the release of every member must implement IJobPublisher";
         return new(Id, commands, outcome, reason, result.AssignedRange, upgradeDetail ?? MissingVoters);
     }
 

@@ -263,7 +263,8 @@ public sealed partial class NetworkGroups
         var format = MachineFormat.GetEffectiveFormat(machine, options.Format ?? Context.DefaultFormat);
         var definition = Define(format);
         Context.CheckMachineData?.Invoke(definition, options);
-        var source = OpenMigrationSource(callerKey, machine, sync, options);
+        adapter.Outbox = Context.CreateOutbox?.Invoke(machine, options);
+        var source = OpenMigrationSource(callerKey, machine, sync, options, hasOutbox: adapter.Outbox is not null);
         try
         {
             // The format of existing data outranks the default, unless that data is the source of the migration.
@@ -294,6 +295,7 @@ public sealed partial class NetworkGroups
                 instance.Driver.Status.Describe = instance.Readiness.DescribeState;
                 instance.Driver.Status.Waits = new GroupWaits(Context, instance.Driver.Status);
                 instance.Driver.Bonds.DescribeWaitsWith(instance.Driver.Status.Describe, instance.Driver.Status.Waits);
+                adapter.Outbox?.Start(instance.Driver);
                 instance.Driver.Start();
                 Context.QuotaPort.OnGroupStarted();
                 FirstJoined.TrySetResult();
@@ -455,6 +457,7 @@ public sealed partial class NetworkGroups
             RecentNames.Assign(id, displayName);
         var context = new GroupContext(Context, key, registration.Definition, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
         {
+            Outbox = adapter.Outbox,
             RequiresPeerExtensions = machine.RequiresExtendedPeers,
             Label = GetLabel(machine, adapter.Codecs.Format, options),
 
@@ -491,12 +494,14 @@ public sealed partial class NetworkGroups
         var log = options.LogStore ?? new InMemoryLogStore();
         var storage = IsPersisted(options) ? Context.Storage : null;
         var isDurable = storage is not null && context.RequiresQuorum;
+        var requiredLevel = adapter.Outbox is null ? 1 : OutboxHeader.Level;
         var baselineLevel = Context.Policy.SkipsBaselineLevels ? 1 : adapter.BaselineFeatureLevel;
         var settings = CreateRaftSettings(context, sync as LogReplaySync) with
         {
             IsDurable = isDurable,
             MaxLevel = adapter.MaxFeatureLevel,
-            BaselineLevel = baselineLevel,
+            BaselineLevel = Math.Max(baselineLevel, requiredLevel),
+            RequiredLevel = requiredLevel,
         };
         var components = new RaftCoreComponents(settings, log, adapter, catchUpScheme);
         context.Migrator = source is null ? null : new GroupMigrator(source, context, components);

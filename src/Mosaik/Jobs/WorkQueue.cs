@@ -41,6 +41,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         _services = services;
         _instance = instance;
         _payloadCodec = (ValueCodec<T>)instance.PayloadCodec!; // the type was checked on opening
+        instance.EncodeJob ??= EncodeCommandJob;
     }
 
     internal WorkQueue(ServiceRegistry services, QueueClient client, Func<Task> release) =>
@@ -198,15 +199,23 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         return headers.Count == 0 ? options : (options ?? new()) with { Headers = headers };
     }
 
-    private PreparedJob PrepareJob(T value, JobOptions? options, Activity? span)
+    // All members must reach the same result, so neither the ambient headers nor this node's MaxBytes apply.
+    private byte[] EncodeCommandJob(object? value, JobOptions? options, string? traceParent, string? traceState) => value is T payload
+        ? PrepareJob(payload, options, traceParent, traceState).Encode()
+        : throw new ArgumentException(
+            $"A job for the work queue \"{Name}\" must be a {typeof(T).GetDisplayName()}, but is a {value?.GetType().GetDisplayName()}.", nameof(value));
+
+    private PreparedJob PrepareJob(T value, JobOptions? options, Activity? span) => span is { IdFormat: ActivityIdFormat.W3C }
+        ? PrepareJob(value, options, span.Id, TraceBaggage.CreateHeader(span))
+        : PrepareJob(value, options, traceParent: null, traceState: null);
+
+    private PreparedJob PrepareJob(T value, JobOptions? options, string? traceParent, string? traceState)
     {
         if (options is { Id: null, IfExists: not JobConflict.Ignore })
             throw new ArgumentException("IfExists has no effect without an Id. Set the Id of the job that should be replaced.", nameof(options));
-        var trace = span is { IdFormat: ActivityIdFormat.W3C } ? span : null;
         var type = options?.Type ?? JobOptions.ValidateText(JobTypeNames<T>.GetName(value?.GetType() ?? typeof(T)), nameof(JobOptions.Type));
         var payload = EncodePayload(value);
-        var baggage = trace is null ? null : TraceBaggage.CreateHeader(trace);
-        var body = JobBody.Encode(payload, options?.Id, options?.Key, trace?.Id, baggage, options?.Headers);
+        var body = JobBody.Encode(payload, options?.Id, options?.Key, traceParent, traceState, options?.Headers);
         var delayMs = (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0);
         _instance?.Driver.UseType(type);
         return new PreparedJob(body, delayMs, new JobDetails(options?.IfExists ?? JobConflict.Ignore, type));

@@ -83,6 +83,9 @@ internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string 
         return reader.IsValid() ? record : null;
     }
 
+    /// <summary>Whether the label is the class of an application's state machine, with or without a format in parentheses.</summary>
+    public bool IsApplicationGroup => Label.Split(' ') is [_] or [_, ['(', ..], ..];
+
     public bool IsOfType(string type) => Label.StartsWith($"{type} ", StringComparison.Ordinal);
 
     public byte[] Encode()

@@ -79,6 +79,9 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>Retains applied commands for the application's readers. Null unless the options enable it. Set before the loop starts.</summary>
     public ChangeFeed? ChangeFeed { get; set; }
 
+    /// <summary>The jobs that the state machine has enqueued. Null unless the state machine declares work queues.</summary>
+    public IGroupOutbox? Outbox { get; init; }
+
     /// <summary>Fills the group from an earlier group. Null unless the options declare a migration. Set before the loop starts.</summary>
     public GroupMigrator? Migrator { get; set; }
 

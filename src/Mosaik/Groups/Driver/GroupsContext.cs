@@ -43,6 +43,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The continuous backup, or null if neither a backup nor a restore is configured. Set before the node starts.</summary>
     public INodeBackup? BackupPort { get; set; }
 
+    /// <summary>Creates the outbox of a state machine, or returns null if it enqueues no jobs. Set before the node starts.</summary>
+    public Func<object, GroupOptions, IGroupOutbox?>? CreateOutbox { get; set; }
+
     /// <summary>The node's quotas for the heap and the disk.</summary>
     public required INodeQuotas QuotaPort { get; init; }
 

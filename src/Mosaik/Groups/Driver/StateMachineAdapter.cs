@@ -25,7 +25,7 @@ namespace Mosaik.Groups.Driver;
 /// An <i>in-place</i> state machine (<see cref="IBuiltInMachine.InPlaceApplier"/>) receives its commands without decoding.
 /// </summary>
 /// <remarks>Used only on the group's event loop. The codecs are an exception and may be used from any thread.</remarks>
-internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
+internal partial class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 {
     private readonly Func<IStateMachine<TCommand, TQuery, TResult>>? _factory;
     private readonly List<(int Offset, UniqueId Id)> _newDeduplicationIds = []; // the current batch's deduplication ids that were not seen before
@@ -57,7 +57,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     /// <summary>The highest feature level (version of the command set) that the state machine supports.</summary>
     /// <remarks>An application's group supports the level that allows sealing, so that a later release can migrate it.</remarks>
-    public int MaxFeatureLevel => (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? (_builtIn is null && Machine is not NoOp ? ConfigEntry.SealLevel : 1);
+    public int MaxFeatureLevel => Outbox is not null ? OutboxHeader.Level
+        : (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? (_builtIn is null && Machine is not NoOp ? ConfigEntry.SealLevel : 1);
 
     /// <inheritdoc cref="IFeatureLevels{TCommand}.BaselineFeatureLevel"/>
     public int BaselineFeatureLevel => (Machine as IFeatureLevels<TCommand>)?.BaselineFeatureLevel ?? 1;
@@ -100,16 +101,17 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         { LoadsIncrementally = Machine is IIncrementalLoader, IndexedState = Machine as IIndexedState };
     }
 
-    /// <summary>Wraps a state machine so that its snapshots start with the replicated clock and the deduplication ids.</summary>
+    /// <summary>Wraps a state machine so that its snapshots start with the waiting jobs, the replicated clock and the deduplication ids.</summary>
     public ISnapshotable WithGroupState(ISnapshotable machine)
     {
         machine = Deduplication?.Wrap(machine) ?? machine;
-        return Time?.Wrap(machine) ?? machine;
+        machine = Time?.Wrap(machine) ?? machine;
+        return Outbox is null ? machine : new OutboxSnapshot(Outbox, machine);
     }
 
     public IBuiltInMachine? BuiltIn => _builtIn;
 
-    public long? StateBytes => _builtIn?.StateBytes ?? _applicationSnapshots?.StateBytes;
+    public long? StateBytes => _builtIn?.StateBytes ?? AddOutboxBytes(_applicationSnapshots?.StateBytes);
 
     public bool CanReset => _factory is not null || Machine is IResettable;
 
@@ -186,7 +188,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     public void OnQueryForwarded(object call, PeerId leader)
     {
-        if (call is StrongQueryCall query)
+        if (call is StrongQueryCall query && !IsReadBarrier(query.Query.Span))
             query.PartUnknownToLeader = Layouts?.Members.FindUnknownQueryPart(leader, query.Query.Span);
     }
 
@@ -242,6 +244,14 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             }
 
             var payload = commands[i].Span;
+            if (Outbox is not null && ReadOutboxHeader(payload) is { IsAcknowledgement: true } acknowledgement)
+            {
+                ApplyRun(commands, runStart, i, context);
+                runStart = i + 1;
+                Outbox.Acknowledge(acknowledgement.Payload);
+                continue;
+            }
+
             var isValid = TryStripHeaders(ref payload, out var id)
                 && (AppliesInPlace || CommandCodec.TryDecode(payload, out _decodedCommands[i]!)); // the value is not used on failure
             var unknownData = isValid ? skipCheck?.CheckSkippedValues(payload, firstIndex + (ulong)i) : Layouts?.ExplainDecodingFailure(payload);
@@ -283,8 +293,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         return TryStripHeaders(ref entry, out id) && CommandCodec.TryDecode(entry, out command);
     }
 
-    public int GetRequiredLevel(ReadOnlySpan<byte> command) =>
-        Machine is IFeatureLevels<TCommand> levels && TryStripHeaders(ref command, out _) ? levels.GetFeatureLevel(command, CommandCodec) : 1;
+    public int GetRequiredLevel(ReadOnlySpan<byte> command) => ReadOutboxHeader(command).IsPresent ? OutboxHeader.Level
+        : Machine is IFeatureLevels<TCommand> levels && TryStripHeaders(ref command, out _) ? levels.GetFeatureLevel(command, CommandCodec) : 1;
 
     public ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) =>
         Time is null ? commands : Time.AddTimestamps(commands);
@@ -320,6 +330,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         _context?.ChangeFeed?.Restart(LogCursor.Zero);
         Deduplication?.Reset();
         Time?.Reset();
+        Outbox?.Reset();
         if (_factory is not null)
             return TryRenewMachine(hasState: false) || !_usage.HasState; // without a new instance, there must be no state to discard
         if (Machine is not IResettable resettable)
@@ -332,6 +343,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     {
         result = default;
         error = null;
+        if (IsReadBarrier(query.Span))
+            return true;
         try
         {
             if (!QueryCodec.TryDecode(query.Span, out var decoded))
@@ -357,6 +370,9 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     {
         try
         {
+            if (Outbox is not null && ReadOutboxHeader(command) is { IsAcknowledgement: true } acknowledgement)
+                return Outbox.IsValidAcknowledgement(acknowledgement.Payload);
+
             // Decode the command here too, because an entry that cannot be decoded would stop the group on every member.
             var entry = command;
             return TryStripHeaders(ref command, out _) && Machine.IsWellFormed(command) && (AppliesInPlace || CommandCodec.TryDecode(command, out _))
@@ -402,13 +418,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     private static MosaikConfigurationException CreateUnusableMachineError(string reason) => new("machine", reason);
 
-    /// <summary>Removes the timestamp (<see cref="AgreedClock"/>) and the deduplication id (<see cref="CallEnvelope"/>) from a command.</summary>
-    public bool TryStripHeaders(ref ReadOnlySpan<byte> entry, out UniqueId? id)
-    {
-        id = null;
-        return (Time is null || AgreedClock.TryRead(ref entry, out _)) && (Deduplication is null || CallEnvelope.TryRead(ref entry, out id));
-    }
-
     private bool TryRenewMachine(bool hasState)
     {
         if (_factory?.Invoke() is not { } newMachine || ReferenceEquals(newMachine, Machine))
@@ -446,9 +455,26 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     {
         if (runStart == end)
             return;
+        if (Outbox is null)
+        {
+            ApplyRun(entries, runStart, end, context, MissingOutbox.Instance);
+            return;
+        }
+
+        // The id of a job contains the index of its command, which an application's own ApplyBatch would not reveal.
+        for (var i = runStart; i < end; i++)
+        {
+            Outbox.BeginCommand(ReadOutboxHeader(entries[i].Span), context.Committed.Index.Value + 1 + (ulong)i);
+            ApplyRun(entries, i, i + 1, context, Outbox);
+            Outbox.EndCommand();
+        }
+    }
+
+    private void ApplyRun(ReadOnlySpan<ReadOnlyMemory<byte>> entries, int runStart, int end, in RaftApplyContext context, IJobSink jobs)
+    {
         _context?.ApplyWatchdog.Begin(_decodedCommands[runStart]?.GetType() ?? typeof(TCommand), end - runStart);
         var networkId = _context?.NetworkId ?? default;
-        var applyContext = new ApplyContext(GroupId, networkId, context.Committed, context.Term, context.LastLogEntry) { FeatureLevel = context.Level };
+        var applyContext = new ApplyContext(GroupId, networkId, context.Committed, context.Term, context.LastLogEntry) { FeatureLevel = context.Level, Jobs = jobs };
         if (Time is not null)
             applyContext = applyContext with { Time = Time.Current };
         if (_commandsWithoutHeaders.Count > 0) // an in-place state machine must not see the headers

@@ -15,6 +15,9 @@ internal sealed class QueueInstance(ServiceDefinition definition, ValueCodec? pa
 
     public ValueCodec? PayloadCodec => payloadCodec;
 
+    /// <summary>Serializes a state machine's job from its payload, options, trace parent and trace state. Null if the payload type is unknown.</summary>
+    public Func<object?, JobOptions?, string?, string?, byte[]>? EncodeJob { get; set; }
+
     /// <summary>Returns null before the driver is set, or if the replica has unloaded jobs to free memory for an incoming snapshot.</summary>
     public override ExportedState? Export() => Driver?.Read(static replica => replica.IsUnloaded ? null : QueueType.Export(replica));
 

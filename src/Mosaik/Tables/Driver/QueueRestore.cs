@@ -1,6 +1,9 @@
 using Mosaik.Backups.Driver;
 using Mosaik.Backups.Protocol;
 using Mosaik.Collections.Driver;
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Jobs.Protocol;
@@ -14,7 +17,7 @@ namespace Mosaik.Tables.Driver;
 /// <summary>
 /// Makes a restored work queue agree with the tables whose outboxes feed it (docs/protocol/outbox.md#restoring). Groups upload independently,
 /// so their backups end at different moments. The queue adapts and the tables do not, so the groups can be restored in any order.
-/// A database has one outbox, so it counts as one table.
+/// A database has one outbox, so it counts as one table. So does a state machine that enqueues jobs.
 /// </summary>
 /// <remarks>This class only downloads. <see cref="QueueLogTail"/> decides what to drop, and <see cref="OutboxLedger"/> what to add.</remarks>
 internal sealed class QueueRestore(GroupBackup group, BackupReader reader, QueueInstance instance) : IRestoreAdjuster
@@ -34,12 +37,12 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
     public static IRestoreAdjuster? Create(GroupBackup group, BackupReader reader) =>
         group.Context.Options.OwningService is QueueInstance instance ? new QueueRestore(group, reader, instance) : null;
 
-    /// <summary>Whether a service is a table that has committed jobs, or a work queue that has received jobs from an outbox.</summary>
-    public static bool UsesOutbox(object? service) => service switch
+    /// <summary>Whether a group is a table or state machine that has committed jobs, or a work queue that has received jobs from an outbox.</summary>
+    public static bool UsesOutbox(GroupContext group) => group.Options.OwningService switch
     {
         QueueInstance { Driver: { } queue } => queue.Read(static replica => replica.Receipts.Bytes > 0),
         CollectionInstance { CustomStateMachine: TableMachine table } => table.Driver.ReadLocked(static core => core.Outbox.HasQueues),
-        _ => false,
+        _ => group.Outbox is GroupOutbox outbox && outbox.Read(static core => core.HasQueues),
     };
 
     /// <summary>Whether jobs have entered or left a table's outbox, or have reached a queue from such an outbox, since a point of that group.</summary>
@@ -50,7 +53,7 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
             return await new QueueRestore(group, reader, queue) { _isPlanning = true }.HasReceivedJobsAfterAsync(point).ConfigureAwait(false);
         var pages = group.Context.Options.OwningService is CollectionInstance { CustomStateMachine: TableMachine table }
             ? table.Driver.ReadLocked(static core => core.Outbox.ReadAll())
-            : [];
+            : (group.Context.Outbox as GroupOutbox)?.Read(static core => core.ReadAll()) ?? [];
         foreach (var page in pages)
         {
             var ledger = await ReadLedgerAsync(new OutboxLedger(page.Queue, since: long.MaxValue), reader, point, group.StopToken).ConfigureAwait(false);
@@ -111,11 +114,36 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
 
     private static async Task<OutboxLedger> ReadLedgerAsync(OutboxLedger ledger, BackupReader store, RestorePoint point, CancellationToken stopToken)
     {
+        if (point.Epoch.Record.IsApplicationGroup)
+            return await ReadMachineLedgerAsync(ledger, store, point, stopToken).ConfigureAwait(false);
         var outboxLevel = point.Epoch.Record.IsOfType(DatabaseKind.Instance.Name) ? 1 : TableOutbox.RequiredFeatureLevel;
         if (point.Snapshot?.Manifest.FeatureLevel >= outboxLevel)
             await store.ReadStateChunksAsync(point, stopToken).AllAsync(chunks => chunks.TrueForAll(ledger.TryLoad), stopToken).ConfigureAwait(false);
         await foreach (var (_, time, command) in store.ReadCommandsAsync(point, stopToken).ConfigureAwait(false))
             ledger.Apply(command.Span, time);
+        return ledger;
+    }
+
+    private static async Task<OutboxLedger> ReadMachineLedgerAsync(OutboxLedger ledger, BackupReader store, RestorePoint point, CancellationToken stopToken)
+    {
+        var (level, index) = (point.Snapshot?.Manifest.FeatureLevel ?? 1, point.Snapshot?.Name.Index ?? 0);
+        if (level < OutboxHeader.Level && point.Snapshot is var (name, manifest)) // skips a snapshot that consists of the log before the outbox
+            point = point with { Snapshot = (name, manifest with { ContainsLogEntries = false }) };
+        else if (point.Snapshot is (_, { ContainsLogEntries: true }))
+            (level, index) = (1, 0);
+        else
+            await store.ReadStateChunksAsync(point, stopToken).AllAsync(chunks => chunks.TrueForAll(ledger.TryLoadFromMachine), stopToken).ConfigureAwait(false);
+        await foreach (var entries in store.ReadEntriesAsync(point, stopToken).ConfigureAwait(false))
+        {
+            foreach (var entry in entries)
+            {
+                index++;
+                level = Math.Max(level, ConfigEntry.ReadFeatureLevel(entry.Bytes.Span));
+                if (level >= OutboxHeader.Level && entry.Bytes.Span is [(byte)EntryKind.Command, .. var command])
+                    ledger.ApplyFromMachine(command, index);
+            }
+        }
+
         return ledger;
     }
 
@@ -222,11 +250,12 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
         return source;
     }
 
-    private Task<List<(string Directory, string Name)>> ListTablesAsync(BackupReader store) =>
-        store.ListGroupsAsync(static record => record.IsOfType(TableKind.Instance.Name) || record.IsOfType(DatabaseKind.Instance.Name), group.StopToken);
+    private Task<List<(string Directory, string Name)>> ListTablesAsync(BackupReader store) => store.ListGroupsAsync(
+        static record => record.IsOfType(TableKind.Instance.Name) || record.IsOfType(DatabaseKind.Instance.Name) || record.IsApplicationGroup, group.StopToken);
 
     private Task<OutboxLedger> ReadLedgerAsync(BackupReader store, RestorePoint point) =>
-        ReadLedgerAsync(new OutboxLedger(TableOutboxStore.GetAddress(Queue), _ledgersStartAt), store, point, group.StopToken);
+        ReadLedgerAsync(
+            new OutboxLedger(point.Epoch.Record.IsApplicationGroup ? Queue.Name : TableOutboxStore.GetAddress(Queue), _ledgersStartAt), store, point, group.StopToken);
 
     // Damage outside the queue's own restore point must not prevent its restore.
     private async Task TryReadAsync(string name, Func<Task> read)

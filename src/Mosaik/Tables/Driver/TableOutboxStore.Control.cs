@@ -39,10 +39,8 @@ internal sealed partial class TableOutboxStore
     public ValueTask<List<UInt128>> ListAsync(string queue, int maxRows, CancellationToken cancellationToken) =>
         new((Find(queue)?.Rows ?? []).Take(maxRows).Select(static row => row.Id).ToList());
 
-    public ValueTask<OutboxPage?> ReadAsync(string queue, HashSet<UInt128> ids, CancellationToken cancellationToken) => new(
-        Find(queue) is { } state && state.Rows.Where(row => ids.Contains(row.Id)).Take(ids.Count).ToArray() is [_, ..] rows
-            ? new OutboxPage(queue, state.Cursor, rows)
-            : null);
+    public ValueTask<OutboxPage?> ReadAsync(string queue, HashSet<UInt128> ids, CancellationToken cancellationToken) =>
+        new(OutboxRows.Select(queue, Find(queue), ids));
 
     /// <summary>Creates the write with which a transaction cancels a job.</summary>
     public RowWrite CreateCancellation<T>(WorkQueue<T> queue, string id) => queue.Driver.Context == services.Groups.Context

@@ -74,7 +74,7 @@ internal sealed partial class TableOutboxStore(TableDriver driver, CollectionIns
             if (_forwarder is not null)
                 return _forwarder;
             var forwarder = _forwarder = new OutboxForwarder(this, services, logger);
-            Completion = services.Groups.Context.Scheduler.Start(() => RunUntilClosedAsync(forwarder));
+            Completion = services.Groups.Context.Scheduler.Start(() => forwarder.RunUntilClosedAsync(instance.Group.Completion, () => driver.HistoryDiscarded));
             return forwarder;
         }
     }
@@ -96,7 +96,7 @@ internal sealed partial class TableOutboxStore(TableDriver driver, CollectionIns
     /// <summary>Deletes forwarded rows. Returns true if they did not match the outbox, which reveals a restore from backup.</summary>
     public async ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken)
     {
-        // Job control acknowledges too, and must not retry into a restored history either (see RunInEachHistoryAsync).
+        // Job control acknowledges too, and must not retry into a restored history either (see OutboxForwarder.RunInEachHistoryAsync).
         using var historyEnd = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, driver.HistoryDiscarded);
         await driver.Writer.Group.ExecuteAsync(new TableCommand.Acknowledge(ack).Encode(), IdempotentRetry, historyEnd.Token).ConfigureAwait(false);
         if (!driver.ReadLocked(core => core.Outbox.WasRestoreDetected(ack)))
@@ -108,24 +108,4 @@ internal sealed partial class TableOutboxStore(TableDriver driver, CollectionIns
 
     // Unlike the group's id, IdWithoutSafety does not depend on the quorum settings, such as the number of replicas.
     public static string GetAddress(JobDriver queue) => OutboxForwarder.FormatAddress(queue, queue.Group.Definition.IdWithoutSafety);
-
-    private async Task RunUntilClosedAsync(OutboxForwarder forwarder)
-    {
-        using var stopSource = new CancellationTokenSource();
-        var forwarderTask = RunInEachHistoryAsync(forwarder, stopSource.Token);
-        await instance.Group.Completion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the group reports its own failure
-        stopSource.Cancel();
-        await forwarderTask.ConfigureAwait(false);
-    }
-
-    // A restore cancels the requests in flight. A retried batch could enqueue a job of a discarded transaction, and a retried
-    // acknowledgement could delete a job that the restored queue lacks.
-    private async Task RunInEachHistoryAsync(OutboxForwarder forwarder, CancellationToken stopToken)
-    {
-        while (!stopToken.IsCancellationRequested)
-        {
-            using var historyEnd = CancellationTokenSource.CreateLinkedTokenSource(stopToken, driver.HistoryDiscarded);
-            await forwarder.RunAsync(historyEnd.Token).ConfigureAwait(false);
-        }
-    }
 }

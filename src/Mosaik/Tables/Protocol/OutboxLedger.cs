@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Postcard;
@@ -8,6 +9,7 @@ namespace Mosaik.Tables.Protocol;
 /// <summary>
 /// What a table's backup records about the jobs for one queue (docs/protocol/outbox.md#restoring). The ledger reads a snapshot's outbox and
 /// the commands after it, but none of the table's rows. It therefore also lists the jobs of rejected transactions, which no batch names.
+/// The backup of a state machine shows which commands exist, but has their jobs only once they are in a snapshot or an acknowledgement.
 /// </summary>
 /// <param name="address">The queue's address.</param>
 /// <param name="since">The time before which acknowledged jobs are dropped to save memory, in Unix milliseconds.</param>
@@ -16,6 +18,7 @@ internal sealed class OutboxLedger(string address, long since)
     private readonly Dictionary<UInt128, OutboxRow> _rows = [];
     private readonly List<OutboxAck> _acks = [];
     private readonly List<long> _writeTimes = [];
+    private readonly HashSet<UInt128> _commandIds = [];
     private SnapshotPart _nextPart;
 
     private enum SnapshotPart
@@ -31,7 +34,7 @@ internal sealed class OutboxLedger(string address, long since)
 
     public long Bytes => _rows.Values.Sum(static row => (long)row.Job.Length);
 
-    public bool Contains(UInt128 rowId) => _rows.ContainsKey(rowId);
+    public bool Contains(UInt128 rowId) => _rows.ContainsKey(rowId) || _commandIds.Contains(CommandOutbox.GetCommandId(rowId));
 
     /// <summary>Returns the time of the table's last known command up to a time, or null.</summary>
     public long? FindLastWriteTime(long maxTime) => _writeTimes.Where(time => time <= maxTime).Max(static time => (long?)time);
@@ -69,14 +72,26 @@ internal sealed class OutboxLedger(string address, long since)
                 }
 
                 break;
-            case TableCommand.Acknowledge { Ack: var ack } when ack.Queue == address && ack.ExpectedCursor == (Cursor ?? ack.ExpectedCursor with { Token = 0 }):
-                Cursor = ack.ExpectedCursor with { Token = ack.Token };
-                if (time < since)
-                    Array.ForEach(ack.Ids, id => _rows.Remove(id));
-                else if (ack.Token != ack.ExpectedCursor.Token) // discarded jobs keep the token
-                    _acks.Add(ack);
+            case TableCommand.Acknowledge { Ack: var ack }:
+                Acknowledge(ack, time);
                 break;
         }
+    }
+
+    /// <summary>Reads the next chunk of a state machine's snapshot. Returns false when the outbox ends.</summary>
+    public bool TryLoadFromMachine(byte[] chunk) => CommandOutbox.Unwrap(chunk) is { } page && TryLoadOutbox(page.Span);
+
+    public void ApplyFromMachine(ReadOnlySpan<byte> command, ulong index)
+    {
+        var header = OutboxHeader.Find(command);
+        if (header is { IsPresent: true, IsAcknowledgement: false })
+            _commandIds.Add(CommandOutbox.GetCommandId(header.Nonce, index));
+        if (!header.IsAcknowledgement || ForwardedRows.Decode(header.Payload) is not var (ack, time, rows))
+            return;
+        _writeTimes.Add(time); // the application's commands may have no time
+        if (time >= since && ack.Queue == address)
+            Array.ForEach(rows, row => _rows.TryAdd(row.Id, row));
+        Acknowledge(ack, time);
     }
 
     /// <summary>Adds the ledger of the preceding part of the backup. The two may overlap, or belong to different histories.</summary>
@@ -103,16 +118,27 @@ internal sealed class OutboxLedger(string address, long since)
             if (ack.Token != token)
                 continue;
             token = ack.ExpectedCursor.Token;
-            batches.Add((new OutboxReceipt(ack.ExpectedCursor.OutboxId, token, ack.Token, ack.Ids), [.. ack.Ids.Where(Contains).Select(id => _rows[id])]));
+            batches.Add((new OutboxReceipt(ack.ExpectedCursor.OutboxId, token, ack.Token, ack.Ids), [.. ack.Ids.Where(_rows.ContainsKey).Select(id => _rows[id])]));
         }
 
         batches.Reverse();
         return token == queueToken ? batches : null;
     }
 
-    private bool TryLoadOutbox(byte[] chunk)
+    private void Acknowledge(OutboxAck ack, long time)
     {
-        if (chunk is not [TableOutbox.ChunkMarker, ..])
+        if (ack.Queue != address || ack.ExpectedCursor != (Cursor ?? ack.ExpectedCursor with { Token = 0 }))
+            return;
+        Cursor = ack.ExpectedCursor with { Token = ack.Token };
+        if (time < since)
+            Array.ForEach(ack.Ids, id => _rows.Remove(id));
+        else if (ack.Token != ack.ExpectedCursor.Token) // discarded jobs keep the token
+            _acks.Add(ack);
+    }
+
+    private bool TryLoadOutbox(ReadOnlySpan<byte> chunk)
+    {
+        if (chunk is not [OutboxRows.ChunkMarker, ..])
             return false;
         var page = PostcardSerializer.Default.Decode<SavedOutbox>(chunk, PostcardForm.Canonical).Page;
         if (page.Queue != address)

@@ -4,6 +4,7 @@ using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Postcard;
 using Mosaik.Tables.Protocol.Databases;
 using PolyType;
@@ -110,7 +111,7 @@ internal sealed partial class TableCore
         var header = Decode<SavedTable>(input.Value);
         (Revision, Time, _epochs) = (header.Revision, header.Time, [.. header.Epochs]);
         yield return default;
-        while (input.Value is { Span: [TableOutbox.ChunkMarker, ..] } outboxChunk)
+        while (input.Value is { Span: [OutboxRows.ChunkMarker, ..] } outboxChunk)
         {
             Outbox.Load(outboxChunk.Span);
             yield return default;
@@ -242,7 +243,7 @@ internal sealed partial record SavedRows(SavedRow[] Rows);
 [GenerateShape]
 internal sealed partial record SavedCatalog(byte Marker, ulong Version, ulong SkippedTo, uint TableCount)
 {
-    public const byte ChunkMarker = TableOutbox.ChunkMarker + 1;
+    public const byte ChunkMarker = OutboxRows.ChunkMarker + 1;
 }
 
 [GenerateShape]

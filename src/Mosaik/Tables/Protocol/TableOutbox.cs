@@ -1,44 +1,17 @@
 using System.Buffers.Binary;
-using System.Collections.Immutable;
 using System.Text;
 using Mosaik.Jobs.Protocol.Outbox;
-using Mosaik.Postcard;
-using PolyType;
 
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
-/// A transactional outbox: stores the jobs that a table's transactions have committed until their work queues accept them
-/// (docs/protocol/outbox.md). Each job is an <see cref="OutboxRow"/>, which is kept apart from the table's own rows.
+/// The jobs that a table's transactions have committed, which are kept apart from the table's own rows. Queues are identified by their
+/// address: a string with the queue's name and id.
 /// </summary>
-/// <remarks>
-/// <para>A forwarder reads a queue's oldest rows, enqueues the jobs, and acknowledges the rows, which deletes them. Queues are identified
-/// by their address: a string with the queue's name and id.</para>
-/// <para>Each queue has a cursor: a random id for this outbox, and a token that identifies the last acknowledged batch. An acknowledgement
-/// is a compare-and-swap on the cursor, so a stale one has no effect.</para>
-/// </remarks>
-internal sealed class TableOutbox
+internal sealed class TableOutbox : OutboxRows
 {
     public const int RequiredFeatureLevel = 3; // the version of the table's command set that supports the outbox
     public const int RowIdBytes = 16;
-
-    /// <summary>The first byte of the outbox's snapshot chunks. A chunk of ordinary table rows starts with a count that is never 0.</summary>
-    public const byte ChunkMarker = 0;
-
-    // The estimated heap size of a row's objects and its list node.
-    private const int RowOverhead = 128;
-
-    private readonly SortedDictionary<string, (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)> _queues = new(StringComparer.Ordinal);
-
-    // If an acknowledgement names unknown rows or skips a batch, the table or the queue was probably restored from a backup. This records
-    // the cursor of the last such acknowledgement per queue. It only causes a warning, and is not replicated.
-    private readonly Dictionary<string, OutboxCursor> _cursorsAtDetectedRestore = new(StringComparer.Ordinal);
-
-    public long HeapBytes { get; private set; }
-
-    public bool IsEmpty => HeapBytes == 0;
-
-    public bool HasQueues => _queues.Count > 0;
 
     /// <summary>Encodes a job as a table write. The sort key holds the queue's address. The content is the row's random id, then the job.</summary>
     public static RowWrite CreateWrite(string queue, UInt128 id, byte[] job)
@@ -58,63 +31,4 @@ internal sealed class TableOutbox
         var row = new OutboxRow(rowId, time, write.Content[RowIdBytes..]);
         Append(GetQueueAddress(write), initialCursor: new OutboxCursor(rowId, Token: 0), [row]);
     }
-
-    public Dictionary<string, long> GetOldestJobTimes() => _queues.Where(static entry => !entry.Value.Rows.IsEmpty)
-        .ToDictionary(static entry => entry.Key, static entry => entry.Value.Rows[0].CreatedAt, StringComparer.Ordinal);
-
-    public bool WasRestoreDetected(OutboxAck ack) => _cursorsAtDetectedRestore.TryGetValue(ack.Queue, out var cursor) && cursor == ack.ExpectedCursor;
-
-    public (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)? Find(string queue) => _queues.TryGetValue(queue, out var state) ? state : null;
-
-    public OutboxPage? Read(string queue, int maxRows) =>
-        _queues.TryGetValue(queue, out var state) && !state.Rows.IsEmpty ? new(queue, state.Cursor, [.. state.Rows.Take(maxRows)]) : null;
-
-    public List<OutboxPage> ReadAll() => [.. _queues.Select(static entry => new OutboxPage(entry.Key, entry.Value.Cursor, [.. entry.Value.Rows]))];
-
-    public void Acknowledge(OutboxAck ack)
-    {
-        if (!_queues.TryGetValue(ack.Queue, out var state) || state.Cursor != ack.ExpectedCursor)
-            return;
-
-        // The acknowledged rows are the oldest rows unless they have overtaken blocked rows, so the search normally ends early.
-        var ids = ack.Ids.ToHashSet();
-        var deletedRows = state.Rows.Index().Where(row => ids.Contains(row.Item.Id)).Take(ids.Count).Reverse().ToList();
-        _queues[ack.Queue] = (state.Cursor with { Token = ack.Token }, deletedRows.Aggregate(state.Rows, static (rows, row) => rows.RemoveAt(row.Index)));
-        HeapBytes -= deletedRows.Sum(static row => EstimateHeapBytes(row.Item));
-        if (ack.IndicatesRestore(deletedRows.Count))
-            _cursorsAtDetectedRestore[ack.Queue] = ack.ExpectedCursor;
-    }
-
-    /// <summary>Takes a snapshot without copying any rows. A table that has never had a job has no chunks.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> Save() =>
-        _queues.ToArray().SelectMany(static entry => CreateChunks(entry.Key, entry.Value.Cursor, entry.Value.Rows));
-
-    public void Load(ReadOnlySpan<byte> chunk)
-    {
-        var page = PostcardSerializer.Default.Decode<SavedOutbox>(chunk, PostcardForm.Canonical).Page;
-        Append(page.Queue, page.Cursor, page.Rows);
-    }
-
-    private static long EstimateHeapBytes(OutboxRow row) => RowOverhead + row.Job.Length;
-
-    private static IEnumerable<ReadOnlyMemory<byte>> CreateChunks(string queue, OutboxCursor cursor, ImmutableList<OutboxRow> rows)
-    {
-        do
-        {
-            var count = OutboxPage.CountJobsThatFit(rows.Select(static row => row.Job.Length));
-            yield return PostcardSerializer.Default.Encode(new SavedOutbox(ChunkMarker, new OutboxPage(queue, cursor, [.. rows.Take(count)])));
-            rows = rows.RemoveRange(0, count);
-        }
-        while (!rows.IsEmpty);
-    }
-
-    private void Append(string queue, OutboxCursor initialCursor, OutboxRow[] rows)
-    {
-        _queues[queue] = _queues.TryGetValue(queue, out var state) ? (state.Cursor, state.Rows.AddRange(rows)) : (initialCursor, [.. rows]);
-        HeapBytes += rows.Sum(EstimateHeapBytes);
-    }
 }
-
-/// <summary>A snapshot chunk with the cursor of a queue and some of the queue's rows.</summary>
-[GenerateShape]
-internal sealed partial record SavedOutbox(byte Marker, OutboxPage Page);

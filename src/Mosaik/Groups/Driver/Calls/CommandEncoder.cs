@@ -9,7 +9,8 @@ namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
 /// Encodes the commands of a call. A call may have thousands of tiny commands, so the encoded commands are packed into shared memory
-/// blocks. Each command is stored as an <see cref="EntryKind"/> byte, an optional timestamp, an optional deduplication id, and the payload.
+/// blocks. Each command is stored as an <see cref="EntryKind"/> byte, an optional timestamp, an optional deduplication id, an optional
+/// <see cref="OutboxHeader"/>, and the payload.
 /// </summary>
 internal static class CommandEncoder
 {
@@ -25,7 +26,7 @@ internal static class CommandEncoder
 
     /// <returns>The encoded commands, and their total size.</returns>
     public static (ReadOnlyMemory<byte>[] Commands, long Bytes) Encode<T>(
-        IDatumCodec<T> codec, ReadOnlySpan<T> commands, GroupOptions options, UniqueId? deduplicationId)
+        IDatumCodec<T> codec, ReadOnlySpan<T> commands, GroupOptions options, UniqueId? deduplicationId, byte[]? outboxHeader = null)
     {
         var buffer = Scratch ?? new LimitedBuffer();
         var writer = buffer.Bytes;
@@ -42,6 +43,8 @@ internal static class CommandEncoder
                 writer.Write(TimestampPlaceholder); // the leader assigns the timestamp
             if (options.RepeatableCalls) // the group deduplicates retried calls
                 CallEnvelope.Write(deduplicationId, writer);
+            if (outboxHeader is not null)
+                writer.Write(outboxHeader);
             Encode(codec, commands[i], buffer, GetLimit(options.MaxCommandBytes));
             encodedCommands[i] = writer.WrittenMemory[start..]; // records the length; MoveToBlock sets the final location
             totalBytes += encodedCommands[i].Length;
@@ -55,6 +58,10 @@ internal static class CommandEncoder
             Scratch = buffer; // reuse the buffer unless a large command has enlarged it
         return (encodedCommands, totalBytes);
     }
+
+    /// <summary>Encodes the command that deletes forwarded jobs. A zero byte is the envelope of a call without a deduplication id.</summary>
+    public static byte[] EncodeAcknowledgement(byte[] payload, GroupOptions options) =>
+        [.. new byte[(options.AgreesOnTime ? TimestampPlaceholder.Length : 0) + (options.RepeatableCalls ? 1 : 0)], .. OutboxHeader.AcknowledgementPrefix, .. payload];
 
     /// <summary>Returns the configured size limit of a command, unless such a command would not fit into a message.</summary>
     public static int GetLimit(int maxCommandBytes) => Math.Min(maxCommandBytes, RaftWire.MaxCommandBytes);

@@ -118,7 +118,10 @@ internal sealed partial class GroupMigrator(IMigrationSource source, GroupContex
             RecoveryTerm = RaftCore.GetRecoveryTerm(position.Term),
         };
         var self = new GroupMember(context.LocalId, context.Incarnation);
-        var soleVoter = new ConfigEntry(ConfigChangeKind.Rebuild, self, new VoterSet([self], components.Settings.DesiredVoters));
+        var soleVoter = new ConfigEntry(ConfigChangeKind.Rebuild, self, new VoterSet([self], components.Settings.DesiredVoters))
+        {
+            Level = components.Settings.RequiredLevel,
+        };
         gate.StartRestored(history, position, entries: [], soleVoter, context.Now, effects);
         _isLoading = false;
         _converted = null;

@@ -26,23 +26,28 @@ internal sealed class MigrationSource<TCommand, TQuery, TResult>(
     public Func<List<ReadOnlyMemory<byte>>> Capture(GroupOptions target)
     {
         var components = Driver.Components;
+        List<ReadOnlyMemory<byte>> jobs = [.. Driver.Context.Outbox?.Save() ?? []];
         if (components.Sync?.SnapshotStore is { } store)
         {
-            var chunks = ReadSnapshot(store);
-            return () => Convert(Load(chunks), target);
+            var chunks = ReadSnapshot(store, skippedCount: jobs.Count); // the snapshot starts with the jobs
+            return () => [.. jobs, .. Convert(Load(chunks), target)];
         }
 
         var entries = Driver.Committed.Index.IsZero ? [] : components.Log.GetRange(LogRange.FromBounds(1, Driver.Committed.Index.Value));
-        return () => Convert(Replay((StateMachineAdapter<TCommand, TQuery, TResult>)components.Machine, entries), target);
+        return () => [.. jobs, .. Convert(Replay((StateMachineAdapter<TCommand, TQuery, TResult>)components.Machine, entries), target)];
     }
 
-    private static Queue<ReadOnlyMemory<byte>> ReadSnapshot(ISnapshotStore store)
+    private static Queue<ReadOnlyMemory<byte>> ReadSnapshot(ISnapshotStore store, int skippedCount)
     {
         Queue<ReadOnlyMemory<byte>> chunks = [];
         using var reader = store.Save();
         SnapshotReadResult result;
         while ((result = reader.ReadNext(out var chunk)) == SnapshotReadResult.Chunk)
-            chunks.Enqueue(chunk.ToArray()); // the state machine may reuse the memory for the next chunk
+        {
+            if (skippedCount-- <= 0)
+                chunks.Enqueue(chunk.ToArray()); // the state machine may reuse the memory for the next chunk
+        }
+
         return result == SnapshotReadResult.End ? chunks : throw new InvalidDataException("The old state machine cannot save a snapshot. See log event 4045.");
     }
 
@@ -78,7 +83,7 @@ internal sealed class MigrationSource<TCommand, TQuery, TResult>(
         foreach (var entry in entries)
         {
             var position = new LogCursor(entry.Term, previous.Index.Next);
-            if (entry.Bytes.Span is [(byte)EntryKind.Command, .. var bytes])
+            if (entry.Bytes.Span is [(byte)EntryKind.Command, .. var bytes] && !adapter.ReadOutboxHeader(bytes).IsAcknowledgement)
                 Apply(bytes, new ApplyContext(group.Id, Driver.Context.NetworkId, previous, entry.Term, position));
             previous = position;
         }

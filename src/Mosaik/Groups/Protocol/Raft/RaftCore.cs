@@ -234,7 +234,7 @@ internal sealed partial class RaftCore
             next = Min(next, Min(_callsAcrossLeaderTransfer.Deadline, _departure.Deadline));
             next = Min(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
             next = Min(next, _staleCopyDetector.GetNextDeadline(_term));
-            next = Min(next, Mesh.NextDeadline);
+            next = Min(next, Min(Mesh.NextDeadline, RequiredLevelDeadline));
             return Min(next, Min(_syncProvider.NextDeadline, _verifier.NextDeadline));
         }
     }
@@ -346,6 +346,7 @@ internal sealed partial class RaftCore
             AdvanceTransferAndDeparture();
             _latencySurvey.Flushes.Update(_log.Last.Index, _log.DurableIndex, now);
             _cutLinks.Update(LacksLeader);
+            UpdateRequiredLevelWait(now);
         }
 
         CheckSafety();

@@ -131,6 +131,9 @@ internal sealed record RaftSettings
     /// <summary>The feature level that this node activates without a request while it leads. The previous release supports that level.</summary>
     public int BaselineLevel { get; init; } = 1;
 
+    /// <summary>The feature level that all of this node's commands need. It must not exceed <see cref="BaselineLevel"/>.</summary>
+    public int RequiredLevel { get; init; } = 1;
+
     /// <summary>Whether a catch-up compares the payloads of existing entries with the leader's entries, in addition to their terms.</summary>
     public bool VerifyEntryBytes { get; init; } = true;
 

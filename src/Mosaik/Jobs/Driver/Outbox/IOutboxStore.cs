@@ -2,7 +2,7 @@ using Mosaik.Jobs.Protocol.Outbox;
 
 namespace Mosaik.Jobs.Driver.Outbox;
 
-/// <summary>The table or SQL database that holds a transactional outbox. Calls for different queues run concurrently.</summary>
+/// <summary>The table, group or SQL database that holds a transactional outbox. Calls for different queues run concurrently.</summary>
 /// <remarks>
 /// The application stores each job as a row, with the address of its destination queue. A forwarder reads a batch of rows, enqueues their
 /// jobs, and acknowledges the batch. The store keeps a cursor per queue, which identifies the last acknowledged batch.

@@ -65,6 +65,27 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         await Task.WhenAll(tasks).ConfigureAwait(false);
     }
 
+    /// <summary>Forwards the outbox of a Raft group until the group has stopped on this node.</summary>
+    public async Task RunUntilClosedAsync(Task groupCompletion, Func<CancellationToken> getHistoryDiscarded)
+    {
+        using var stopSource = new CancellationTokenSource();
+        var forwarderTask = RunInEachHistoryAsync(getHistoryDiscarded, stopSource.Token);
+        await groupCompletion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the group reports its own failure
+        stopSource.Cancel();
+        await forwarderTask.ConfigureAwait(false);
+    }
+
+    // A restore cancels the requests in flight. A retried batch could enqueue a job of a discarded transaction, and a retried
+    // acknowledgement could delete a job that the restored queue lacks.
+    private async Task RunInEachHistoryAsync(Func<CancellationToken> getHistoryDiscarded, CancellationToken stopToken)
+    {
+        while (!stopToken.IsCancellationRequested)
+        {
+            using var historyEnd = CancellationTokenSource.CreateLinkedTokenSource(stopToken, getHistoryDiscarded());
+            await RunAsync(historyEnd.Token).ConfigureAwait(false);
+        }
+    }
+
     private async Task PollAsync(CancellationToken stopToken)
     {
         try

@@ -28,7 +28,7 @@ internal static class MemberReports
             | GetFlagIf(group.Options.Tickets.Count > 0, MemberReportFlags.NeedsTicket)
             | GetFlagIf(group.BackupPort is { IsRollingBack: true } or { IsLoading: true }, MemberReportFlags.IsRestoring)
             | GetFlagIf(status.IsVoterSetComplete, MemberReportFlags.HasAllVoters)
-            | GetFlagIf(QueueRestore.UsesOutbox(group.Options.OwningService), MemberReportFlags.UsesOutbox)
+            | GetFlagIf(QueueRestore.UsesOutbox(context), MemberReportFlags.UsesOutbox)
             | GetFlagIf(group.Options.OwningService is QueueInstance, MemberReportFlags.IsQueue)
             | GetFlagIf(group.Options.OwningService is ServiceInstance { Definition.Type: DatabaseKind }, MemberReportFlags.IsDatabase)
             | MemberReportFlags.SupportsHolds;
