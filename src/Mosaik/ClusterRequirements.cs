@@ -28,7 +28,7 @@ internal sealed class ClusterRequirements(NetworkOptions options)
 
     /// <summary>Completes and checks the options without touching a file, and returns them with the policy for the node's groups.</summary>
     /// <exception cref="MosaikConfigurationException">A required setting is missing. The message lists all missing settings.</exception>
-    public static NetworkOptions Apply(NetworkOptions options) => new ClusterRequirements(SingleNode.KeepOnMachine(options)).Apply();
+    public static NetworkOptions Apply(NetworkOptions options) => new ClusterRequirements(CompleteRole(SingleNode.KeepOnMachine(options))).Apply();
 
     /// <summary>Returns the storage rules that apply to an object. An object needs no allowance for a choice that its own options make.</summary>
     public static Allowances GetStorageRules(ReplicationOptions replication, bool isReader)
@@ -78,6 +78,15 @@ internal sealed class ClusterRequirements(NetworkOptions options)
             "Rust nodes do not join this node's groups and collections, and do not receive its streams, unless their options select both.",
             "Set Mosaik:RustCompatible (NetworkOptions.RustCompatible) to true on all .NET nodes.");
     }
+
+    // A learner has no data to lose, and adopts the voter count of the groups that it finds, so any count will do until then.
+    private static NetworkOptions CompleteRole(NetworkOptions options) => options switch
+    {
+        { Policy.IsSoleNode: true } => options with { Role = GroupRole.Voter },
+        { Role: GroupRole.Learner, UsesMachineDirectory: false, RustCompatible: false } =>
+            options with { Replicas = options.Replicas ?? 3, Allow = options.Allow | Allowances.NoPersistence },
+        _ => options,
+    };
 
     private NetworkOptions Apply()
     {

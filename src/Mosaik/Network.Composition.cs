@@ -287,6 +287,7 @@ public sealed partial class Network
             SharedName = _options.SharesStatus ? Local.Name : null,
             ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
             WaitForPeers = _options.WaitForPeers,
+            IsLearner = _options.Role == GroupRole.Learner,
             VoteHandoverTimeout = _options.ShutdownTimeout * VoteHandoverFraction, // how long a stopping voter waits to be replaced
             QuorumHoldTime = _options.QuorumHoldTime,
             DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas)

@@ -56,6 +56,13 @@ public sealed partial record NetworkOptions
     public int? Replicas { get; init; }
 
     /// <summary>
+    /// Whether this node may vote in its groups, collections, databases and queues. The default is <see cref="GroupRole.Voter"/>. Use
+    /// <see cref="GroupRole.Learner"/> for a service without a disk. It reads and writes, but no quorum depends on it, so it needs neither
+    /// <see cref="Replicas"/> nor a <see cref="DataDirectory"/>. A single node, which meets no other node, always votes.
+    /// </summary>
+    public GroupRole Role { get; init; } = GroupRole.Voter;
+
+    /// <summary>
     /// The failure domain in which this node runs, such as an availability zone or a rack. A group with a fixed number of voters
     /// distributes the voters across its members' zones. Zone names must match exactly. Null (the default) means that the zone is unknown.
     /// </summary>
@@ -390,6 +397,8 @@ public sealed partial record NetworkOptions
         ThrowIfNull(Format, nameof(Format));
         if (Replicas < 1)
             throw CreateOptionException(nameof(Replicas), "must be at least 1");
+        if (Role is not (GroupRole.Voter or GroupRole.Learner))
+            throw CreateOptionException(nameof(Role), "must be Voter or Learner. Set Client in the options of a work queue");
         OptionCheck.RequireValidName(Zone, $"{nameof(NetworkOptions)}.{nameof(Zone)}");
         OptionCheck.RequireValidName(Host, $"{nameof(NetworkOptions)}.{nameof(Host)}");
         if (MemoryQuota is not null && QuotaSetting.Parse(MemoryQuota) is null)

@@ -166,6 +166,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             Key = settings.Key, // the network key, a pre-shared secret
             PreviousKey = settings.PreviousKey,
             Replicas = settings.Replicas,
+            Role = settings.Role,
             RustCompatible = settings.RustCompatible,
             Zone = settings.Zone,
             Host = settings.Host,

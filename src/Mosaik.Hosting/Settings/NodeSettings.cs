@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using Mosaik.Groups;
 using Mosaik.Networking;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
@@ -13,7 +14,7 @@ internal sealed class NodeSettings(SettingsSection section)
 {
     public static readonly string[] Names =
     [
-        "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Host", "Format", "Reach", "Mdns", "DhtNodes",
+        "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Role", "Zone", "Host", "Format", "Reach", "Mdns", "DhtNodes",
         "Relays", "RelayToken", "RelayOnly", "ClusterId", "MemoryQuota", "DiskQuota",
         "Backup", "RestoreFrom", "RestoreReplaces", "BackupRetention", "BackupInterval", "BackupKey", "PreviousBackupKey",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
@@ -57,6 +58,12 @@ internal sealed class NodeSettings(SettingsSection section)
     /// A host that stores data requires it outside Development.
     /// </summary>
     public int? Replicas { get; } = section.GetValue(nameof(Replicas), ReadReplicas, null);
+
+    /// <summary>
+    /// <c>Learner</c> keeps this node out of every quorum, so that it needs neither <c>Replicas</c> nor a <c>DataDirectory</c>. The default is
+    /// <c>Voter</c>. See docs/guides/hosting.md#a-service-without-a-disk.
+    /// </summary>
+    public GroupRole Role { get; } = section.GetValue(nameof(Role), ReplicationSettings.ParseRole, null) ?? GroupRole.Voter;
 
     /// <summary>The availability zone or rack of this replica. See docs/operations/deployments.md#zones.</summary>
     public string? Zone { get; } = section.GetValue<string?>(nameof(Zone), ReadName, null);

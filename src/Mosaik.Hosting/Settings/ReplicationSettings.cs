@@ -31,7 +31,7 @@ internal static class ReplicationSettings
         };
     }
 
-    private static GroupRole? ParseRole(string text) => text.ToUpperInvariant() switch
+    public static GroupRole? ParseRole(string text) => text.ToUpperInvariant() switch
     {
         "VOTER" => GroupRole.Voter,
         "LEARNER" => GroupRole.Learner,

@@ -124,7 +124,8 @@ public sealed partial class NetworkCollections
         var idWithoutSafety = kind.ComputeBaseId(store, typeNames, options);
 
         // Choose this node's Raft role. In a collection with a quorum, only a writer can vote and lead.
-        var mayLead = isWriter && options is { Preference.IsObserver: false, Role: not GroupRole.Learner };
+        var mayLead = isWriter && options is { Preference.IsObserver: false, Role: not GroupRole.Learner }
+            && !(_context.IsLearner && options.Safety.VoterCount > 0);
         LeadershipPreference? writerPreference = mayLead ? options.Preference : null;
         var role = mayLead ? GroupRole.Voter : GroupRole.Learner;
         var usesQuorum = options.Safety.Digest is not null; // only Safety.Available has no digest

@@ -378,6 +378,9 @@ public sealed partial class NetworkGroups
             options = options with { Safety = DefaultSafety, Role = defaultsToLearner ? GroupRole.Learner : options.Role };
         }
 
+        if (Context.IsLearner && options is { Safety.VoterCount: > 0, Role: null or GroupRole.Voter })
+            options = options with { Role = GroupRole.Learner };
+
         // In the machine directory, the file lock replaces a quorum of any size. A learner joins the writers' group even if it stores nothing.
         if (DefaultSafety == Safety.ThisMachine && options.Safety is Safety.MajorityProfile && options.IsStored != false)
             options = options with { Safety = Safety.ThisMachine };

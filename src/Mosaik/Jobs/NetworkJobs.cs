@@ -79,7 +79,7 @@ public sealed class NetworkJobs
         {
             // No open queue has this Raft group id, so an open queue with the same name must have another type or other options.
             RequireSameOptions(identity, !OpenQueues.Exists(queue => queue.Name == identity.Name));
-            if (options is { IsStored: null, Role: GroupRole.Voter } && _services.Groups.Context.Storage is null)
+            if (options is { IsStored: null, Role: GroupRole.Voter } && _services.Groups.Context is { Storage: null, IsLearner: false })
                 JobsLog.NotStored(_logger, identity.Name);
             var queue = new QueueInstance(definition, payloadCodec);
             var layout = payloadCodec?.CreateLayout([]); // the schema of the serialized payload

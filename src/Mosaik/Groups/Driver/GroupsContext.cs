@@ -52,6 +52,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The safety mode (whether writes need a quorum) of groups and collections whose options do not specify one.</summary>
     public Safety DefaultSafety { get; init; } = Safety.Available;
 
+    /// <summary>Whether this node is a learner in every group that has a quorum.</summary>
+    public bool IsLearner { get; init; }
+
     /// <inheritdoc cref="NetworkOptions.Zone"/>
     public string? Zone { get; init; }
 
