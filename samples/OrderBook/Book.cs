@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Jobs;
 using Mosaik.Primitives;
 
 namespace OrderBook;
@@ -6,11 +7,13 @@ namespace OrderBook;
 public sealed record BookState(List<Order> Resting, Dictionary<string, Execution> LastByTrader, int Orders, int Fills);
 
 /// <summary>The state machine. Its type arguments are the command, the query, the query's result and the command's reply.</summary>
-public sealed class Book : IStateMachine<Order, Unit, Totals, Execution>, ISnapshotable<BookState>
+public sealed class Book : IStateMachine<Order, Unit, Totals, Execution>, ISnapshotable<BookState>, IJobPublisher
 {
     public BookState State { get; set; } = new([], [], Orders: 0, Fills: 0); // the library takes snapshots of this property
 
     public UniqueId Signature => UniqueId.From("order book v1");
+
+    public IEnumerable<string> WorkQueues => ["fills"];
 
     public Totals Query(Unit query) => new(State.Orders, State.Fills, State.Resting.Sum(order => order.Quantity));
 
@@ -20,6 +23,8 @@ public sealed class Book : IStateMachine<Order, Unit, Totals, Execution>, ISnaps
         if (State.LastByTrader.TryGetValue(command.Trader, out var last) && command.Number <= last.Order.Number)
             return last;
         var fills = Match(command);
+        foreach (var fill in fills)
+            context.Enqueue("fills", fill, new() { Key = "book" }); // jobs with one key run in order
         State = State with { Orders = State.Orders + 1, Fills = State.Fills + fills.Length };
         return State.LastByTrader[command.Trader] = new Execution(command, fills);
     }

@@ -11,8 +11,5 @@ public sealed record Fill(int Number, string Buyer, string Seller, int Price, in
 /// <summary>The result of an order.</summary>
 public sealed record Execution(Order Order, Fill[] Fills);
 
-/// <summary>Tells a trader that the observer has recorded the result of an order.</summary>
-public sealed record Confirmation(Order Order);
-
 /// <summary>The numbers of executed orders and of fills, and the quantity that still rests in the book.</summary>
 public sealed record Totals(int Orders, int Fills, int Resting);

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik;
+using Mosaik.Groups;
 using Mosaik.Streams;
 
 namespace OrderBook;
@@ -21,6 +22,7 @@ internal abstract class Node(Network network) : IAsyncDisposable
         Reach = Reach.ThisMachine,
         Replicas = 3,
         Allow = Allowances.NoPersistence, // each run starts with an empty book; a real exchange sets DataDirectory
+        Role = role == "matcher" ? GroupRole.Voter : GroupRole.Learner,
         Name = name,
         Discovery = new() { Tags = [role] },
         LoggerFactory = NullLoggerFactory.Instance, // remove this line to see the nodes' warnings about the crash

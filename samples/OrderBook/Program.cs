@@ -13,9 +13,9 @@ await using var second = await StartMatcherAsync("matcher-2");
 await using var third = await StartMatcherAsync("matcher-3");
 await using var alice = new Trader(await Node.StartAsync("alice", "trader"), Side.Ask);
 await using var bob = new Trader(await Node.StartAsync("bob", "trader"), Side.Bid);
-await using var observer = new Observer(await Node.StartAsync("observer", "observer"));
+await using var clearing = new Clearing(await Node.StartAsync("clearing", "clearing"));
 var trading = Task.WhenAll(alice.TradeAsync(closing.Token), bob.TradeAsync(closing.Token));
-loops.AddRange([(alice, trading), (observer, observer.ObserveAsync())]);
+loops.AddRange([(alice, trading), (clearing, clearing.SettleAsync())]);
 
 Say($"{(await FindLeaderAsync()).Name} is elected leader.");
 await WatchFillsAsync();
@@ -36,16 +36,17 @@ await UntilAsync(() => fourth.Book.Role == GroupRole.Voter);
 Say($"matcher-4 votes in place of {victim.Name}.");
 await WatchFillsAsync();
 
-// Compare what the traders sent, what the observer saw, and what each matcher holds.
+// Compare what the traders sent, what each matcher holds, and what was settled.
 await closing.CancelAsync();
 await UntilAsync(() => trading.IsCompletedSuccessfully);
-var (sent, fills) = (alice.Sent.Concat(bob.Sent).ToList(), observer.Fills.ToList());
-var expected = new Totals(sent.Count, fills.Count, Resting: sent.Sum(order => order.Quantity) - (2 * fills.Sum(fill => fill.Quantity)));
 var last = matchers.Max(matcher => matcher.Book.Committed);
 await UntilAsync(() => matchers.TrueForAll(matcher => matcher.Book.Committed >= last));
 var books = await Task.WhenAll(matchers.Select(async matcher => (await matcher.Book.QueryAsync(default)).Result));
+await UntilAsync(() => clearing.Settled.Any(fill => fill.Number == books[0].Fills));
+var (sent, fills) = (alice.Sent.Concat(bob.Sent).ToList(), clearing.Settled.ToList());
+var expected = new Totals(sent.Count, fills.Count, Resting: sent.Sum(order => order.Quantity) - (2 * fills.Sum(fill => fill.Quantity)));
 Check(books.All(book => book == expected), $"All 3 matchers executed the {sent.Count} orders: none was lost or executed twice.");
-Check(fills.Select(fill => fill.Number).Order().SequenceEqual(Enumerable.Range(1, books[0].Fills)), $"Each of the {fills.Count} fills was observed once.");
+Check(fills.Select(fill => fill.Number).SequenceEqual(Enumerable.Range(1, books[0].Fills)), $"Each of the {fills.Count} fills was settled once, in order.");
 
 void Say(string text) => Console.WriteLine($"{clock.Elapsed.TotalSeconds,4:F1} s  {text}");
 
@@ -68,10 +69,10 @@ async Task<Matcher> FindLeaderAsync()
 
 async Task WatchFillsAsync()
 {
-    var goal = observer.Fills.Count + 50;
-    await UntilAsync(() => observer.Fills.Count >= goal);
-    var fill = observer.Fills.Last();
-    Say($"  The observer sees fill {fill.Number}: {fill.Buyer} buys {fill.Quantity} from {fill.Seller} at {fill.Price}.");
+    var goal = clearing.Settled.Count + 50;
+    await UntilAsync(() => clearing.Settled.Count >= goal);
+    var fill = clearing.Settled.Last();
+    Say($"  Fill {fill.Number} is settled: {fill.Buyer} buys {fill.Quantity} from {fill.Seller} at {fill.Price}.");
 }
 
 // Waits for a condition, and rethrows the exception of any loop that has failed.

@@ -14,6 +14,7 @@ OrderedDictionary<string, Func<Task>> recipes = new(StringComparer.Ordinal)
     ["saga"] = Simulate(SagaDemo.RunAsync),
     ["schema"] = Simulate(SchemaDemo.RunAsync),
     ["pipeline"] = Simulate(PipelineDemo.RunAsync),
+    ["latest"] = Simulate(LatestDemo.RunAsync),
     ["auction"] = Simulate(AuctionDemo.RunAsync),
 };
 

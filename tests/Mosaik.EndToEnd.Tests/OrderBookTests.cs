@@ -10,7 +10,7 @@ public sealed class OrderBookTests
         Assert.True(await sample.ExitAsync() == 0, sample.Errors + sample.Output);
         Assert.Matches(
             @"(?s)(matcher-\d) is killed.*s  (?!\1)matcher-\d takes over.*matcher-4 votes in place of \1"
-            + @".*OK: All 3 matchers executed the \d+ orders.*OK: Each of the \d+ fills was observed once",
+            + @".*OK: All 3 matchers executed the \d+ orders.*OK: Each of the \d+ fills was settled once, in order",
             sample.Output);
     }
 

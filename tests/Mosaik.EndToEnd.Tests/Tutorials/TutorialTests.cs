@@ -17,7 +17,7 @@ public sealed class TutorialTests
     private static string[] ServiceCommands =>
         File.ReadAllText(Readme).Split("```sh\n")[2].Split("\n```")[0].Split('\n');
 
-    [Theory(Explicit = true), InlineData("shop.md"), InlineData("order-book.md"), InlineData("bootstrap-node.md"), InlineData("group-chat.md")]
+    [Theory(Explicit = true), InlineData("shop.md"), InlineData("order-book.md"), InlineData("order-flow.md"), InlineData("bootstrap-node.md"), InlineData("group-chat.md")]
     public async Task Every_step_shows_what_the_page_says(string page)
     {
         await Templates.Value;
