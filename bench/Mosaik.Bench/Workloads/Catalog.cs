@@ -96,6 +96,7 @@ internal static class Catalog
     public static INodeRole CreateRole(string name) => name switch
     {
         QueueMember.Role => new QueueMember(),
+        PublisherMember.Role => new PublisherMember(),
         "mosaik-replica" => new DatabaseReplica(),
         OrdersReplica.Role => new OrdersReplica(),
         "mosaik-tpcc" => new CompanyReplica(),

@@ -5,7 +5,7 @@ using Mosaik.Bench.Workloads.Groups;
 
 namespace Mosaik.Bench.Workloads.Jobs;
 
-/// <summary>Defines benchmarks J1 and J2: throughput and memory of work queues.</summary>
+/// <summary>Defines benchmarks J1 to J4: throughput and memory of work queues, and the outbox of a state machine.</summary>
 internal static class JobWorkloads
 {
     public static IReadOnlyList<Workload> All { get; } =
@@ -22,7 +22,22 @@ internal static class JobWorkloads
             Peers = static _ => [static () => new FixedLimit("memory-limit", 150, "B")],
             Targets = static (_, _) => new Target(1, null),
         },
+        new("J3", "a state machine on three disks that enqueues one job per command: commands", "rate", ["inflight=128,size=64"], 2, [Placement.Free])
+        {
+            Ours = static variant => CreateGroup("mosaik", PublisherMember.Role, variant, "1/s"),
+            Peers = static variant => [() => CreateGroup("without-jobs", "group-member", variant + ",disk,defaults", "1/s")],
+            Targets = static (_, _) => new Target(0.5, null),
+        },
+        new("J4", "a state machine on three disks: from a command until the worker has its job", "latency", ["inflight=1,size=64"], 2, [Placement.Free])
+        {
+            Ours = static variant => CreateGroup("mosaik", PublisherMember.Role, variant, "us"),
+            Peers = static _ => [static () => new FixedLimit("time-limit", 10_000, "us")],
+            Targets = static (_, _) => new Target(1, null),
+        },
     ];
+
+    private static ClusterSide CreateGroup(string name, string role, string variant, string metric) =>
+        new(name, role, variant, 3, metric, Catalog.CreateRole) { IsEncrypted = true, HasLongWarmUp = true };
 
     private static ClusterSide Broker(string name, string variant) =>
         new(name, $"{name}-client", variant, 1, "1/s", Catalog.CreateRole) { UnavailableReason = Brokers.GetUnavailableReason(name), HasLongWarmUp = true };
