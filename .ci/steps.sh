@@ -41,7 +41,6 @@ long_step soak               background  code    clone,checked-build      eng/so
 long_step fleet              background  code    clone,checked-build      eng/fleet
 long_step large-cases        mixed       code    clone,analyzers          large_cases
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
-long_step oldest-sdk         build       code    clone,tools,restore      oldest_sdk
 long_step packages           build       tree    clone,release            eng/scenarios/install-packages
 long_step site               build       tree    clone,release            'nice eng/docs/site'
 long_step slowest-tests      clusters    code    clone,checked-build,release  'slow_tests --filter-method'
@@ -61,7 +60,6 @@ long_step hosts              mixed       code    clone,release            eng/sc
 long_step containers         mixed       tree    clone,release            eng/scenarios/containers
 long_step kubernetes         mixed       tree    clone,tools,release      kubernetes
 long_step windows            mixed       tree    clone,release            eng/platforms/windows
-long_step runtime-tests      mixed       tree    clone,checked-build,release  'env -C "$checked" eng/platforms/dotnet-versions'
 long_step arm64              mixed       code    clone,release            eng/platforms/arm64
 long_step dashboard-hosts    alone       code    clone,release            eng/scenarios/dashboard
 long_step throttle-cpu       alone       code    clone,release            'eng/scenarios/throttle-cpu 120'
@@ -141,7 +139,7 @@ install_tools() {
         echo "Debian packages can be installed only by root, with apt-get. A step fails if its programs are missing."
     fi
     provide SeaweedFS once seaweedfs micromamba create -y -q -p "$tools/seaweedfs" -c conda-forge seaweedfs=4.18 || code=1
-    provide Azurite once azurite npm install --prefix "$tools/azurite" --no-audit --no-fund --ignore-scripts azurite@3.35.0 || code=1
+    provide Azurite once azurite npm install --prefix "$tools/azurite" --no-audit --no-fund --ignore-scripts azurite@3.38.0 || code=1
     return $code
 }
 
@@ -170,12 +168,6 @@ kubernetes() {
     provide Kubernetes once kubernetes micromamba create -y -q -p "$tools/kubernetes" -c conda-forge \
         etcd kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4 docker-compose || return
     PATH=$tools/kubernetes/bin:$PATH MOSAIK_FEED=$PWD/artifacts/feed eng/scenarios/kubernetes
-}
-
-# global.json accepts every SDK from this one on.
-oldest_sdk() {
-    provide 'SDK 10.0.100' once oldest-sdk micromamba create -y -q -p "$tools/oldest-sdk" -c conda-forge dotnet-sdk=10.0.100 dotnet-aspnetcore=10.0.0 || return
-    nice eng/platforms/sdks "$tools/oldest-sdk/lib/dotnet"
 }
 
 # The cases of unit tests that need minutes: a week of backups, and a member that joins a million entries.

@@ -21,7 +21,7 @@ defaults:
 env:
   # The lock files name the version of Microsoft.NET.ILLink.Tasks that belongs to this SDK. A separate directory keeps a later SDK on the
   # runner from being selected.
-  SDK_VERSION: 10.0.401
+  SDK_VERSION: 11.0.100
   DOTNET_INSTALL_DIR: ${{ github.workspace }}/../dotnet
   DOTNET_CLI_TELEMETRY_OPTOUT: 1
   MOSAIK_SLOW_TESTS: 1

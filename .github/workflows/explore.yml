@@ -23,14 +23,14 @@ jobs:
         run: curl -fsSL https://conda.anaconda.org/conda-forge/linux-64/micromamba-2.9.0-0.tar.bz2 | tar -xj -C /usr/local bin/micromamba
       - uses: actions/setup-node@v7
         with:
-          node-version: 22
+          node-version: 26
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-dotnet@v6
         with:
-          dotnet-version: 10.0.401
+          dotnet-version: 11.0.100
       - run: git config --global safe.directory '*' && .ci/run --all
 
   simulate:
@@ -44,6 +44,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-dotnet@v6
         with:
-          dotnet-version: 10.0.401
+          dotnet-version: 11.0.100
       - run: eng/simulate --explore 5000
       - run: MOSAIK_PROPERTY_SEED=$GITHUB_RUN_ID dotnet test -c Checked

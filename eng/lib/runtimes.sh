@@ -1,4 +1,4 @@
-# Runs the build of this machine on the .NET runtime of another system or version. Nothing is installed:
+# Runs the build of this machine on the .NET runtime of another system. Nothing is installed:
 # each runtime is unpacked into a folder of its own below MOSAIK_CACHE, by default ~/.cache/mosaik. Read after eng/lib/common.sh.
 
 passed=0 failed=0 skipped=0
@@ -11,7 +11,7 @@ fetch_once() {
     local said recipe
     [ "$(uname -sm)" = 'Linux x86_64' ] && command -v apt-get >/dev/null || skip 'needs Debian on x64'
     mkdir -p "$cache" && exec {lock}>"$1.lock" && flock "$lock" || skip "cannot write to $cache"
-    runtime=$(dotnet --list-runtimes | awk '$1 == "Microsoft.NETCore.App" && $2 ~ /^10\./ { version = $2 } END { print version }')
+    runtime=$(dotnet --list-runtimes | awk '$1 == "Microsoft.NETCore.App" && $2 ~ /^11\./ { version = $2 } END { print version }')
     recipe="$runtime $(declare -f "$2" | cksum)"
     [ "$(cat "$1/recipe" 2>/dev/null)" != "$recipe" ] || return 0
     rm -rf "$1" && mkdir "$1" && said=$(cd "$1" && "$2" 2>&1) || skip "it cannot be fetched: $(tail -n 3 <<<"${said-}")"
@@ -40,7 +40,7 @@ END
 download_packs() {
     cat >runtime.csproj <<END
 <Project Sdk="Microsoft.NET.Sdk">
-  <PropertyGroup><TargetFramework>net10.0</TargetFramework><NuGetAudit>false</NuGetAudit></PropertyGroup>
+  <PropertyGroup><TargetFramework>net11.0</TargetFramework><NuGetAudit>false</NuGetAudit></PropertyGroup>
   <ItemGroup><PackageDownload Include="$1" Version="[$2]" /></ItemGroup>
 </Project>
 END
@@ -53,38 +53,9 @@ from_nuget() {
     download_packs "Microsoft.NETCore.App.Runtime.$1;Microsoft.NETCore.App.Host.$1" "$runtime" \
         && mkdir -p "dotnet/host/fxr/$runtime" "dotnet/shared/Microsoft.NETCore.App/$runtime" \
         && mv "$files"/native/*hostfxr.* "dotnet/host/fxr/$runtime" \
-        && mv "$files"/native/* "$files"/lib/net10.0/* "dotnet/shared/Microsoft.NETCore.App/$runtime" \
+        && mv "$files"/native/* "$files"/lib/net11.0/* "dotnet/shared/Microsoft.NETCore.App/$runtime" \
         && mv "packages/microsoft.netcore.app.host.$1/$runtime/runtimes/$1"/native/apphost* . \
         && rm -rf packages obj runtime.csproj
-}
-
-# The oldest and the newest version of .NET on which the packages run.
-dotnet_versions=(10.0.0 11.0.0)
-
-# fetch_version: fills the current folder, whose name ends with a version, with only that version of .NET and ASP.NET Core.
-fetch_version() {
-    local version=${PWD##*-} framework
-    download_packs 'Microsoft.NETCore.App.Runtime.linux-x64;Microsoft.AspNetCore.App.Runtime.linux-x64' "$version" || return
-    for framework in Microsoft.{NETCore,AspNetCore}.App; do
-        mkdir -p "shared/$framework/$version" \
-            && find "packages/${framework,,}.runtime.linux-x64/$version/runtimes" -type f -exec mv -t "shared/$framework/$version" {} + || return
-    done
-    mkdir -p "host/fxr/$version" && mv "shared/Microsoft.NETCore.App/$version/libhostfxr.so" "host/fxr/$version" \
-        && cp -L "$(command -v dotnet)" . && rm -rf packages obj runtime.csproj
-}
-
-fetch_versions() {
-    local version
-    for version in "${dotnet_versions[@]}"; do
-        fetch_once "$cache/dotnet-$version" fetch_version
-        exec {lock}>&- # runs only read the folder, so they can share it
-    done
-}
-
-# on_version VERSION COMMAND...: runs the command, and the programs that it starts, on a version that fetch_versions has fetched.
-on_version() {
-    local folder=$cache/dotnet-$1
-    PATH=$folder:$PATH DOTNET_ROOT=$folder DOTNET_ROOT_X64=$folder DOTNET_ROLL_FORWARD=Major "${@:2}"
 }
 
 # lay_out PROJECT FOLDER APPHOST: the release build of a project of tests in a folder, each of its programs with a starter of the other

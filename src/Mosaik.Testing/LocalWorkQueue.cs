@@ -37,7 +37,7 @@ internal sealed class LocalWorkQueue
     /// <summary>Explains a failed simulation for which <see cref="TryCreate"/> has returned null.</summary>
     public static string UnsupportedRuntimeHint =>
         $"This version of MosaikNet.Testing does not support the thread pool of .NET {Environment.Version}, so Task.Run and SemaphoreSlim "
-        + "leave the simulation's thread. Upgrade the package, or run the test on .NET 10 or 11 without trimming or Native AOT.";
+        + "leave the simulation's thread. Upgrade the package, or run the test on .NET 11 without trimming or Native AOT.";
 
     /// <summary>Returns null if the runtime has other private members. The work then reaches the pool, which fails the simulation.</summary>
     public static LocalWorkQueue? TryCreate()
@@ -51,7 +51,7 @@ internal sealed class LocalWorkQueue
             || queueOfLocals.FieldType.GetConstructor([]) is not { } createQueue
             || queueOfLocals.FieldType.GetMethod("TrySteal", AnyMember, [typeof(bool).MakeByRefType()]) is not { } steal
             || FindType("ThreadPoolWorkQueue+WorkStealingQueueList")?.GetMethod("Remove", AnyMember, [queueOfLocals.FieldType]) is not { } unlist
-            || (typeof(Task).GetMethod("ExecuteFromThreadPool", AnyMember) ?? typeof(Task).GetMethod("ExecuteDirectly", AnyMember)) is not { } executeTask // .NET 10, 11
+            || typeof(Task).GetMethod("ExecuteDirectly", AnyMember) is not { } executeTask
             || executeTask.GetParameters().Length != 1)
             return null;
 

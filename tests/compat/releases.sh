@@ -1,9 +1,11 @@
 # Builds of the latest release, from the repository's history. They are kept by commit, because a commit never changes.
 releases=$cache/releases/$(dotnet --version)
 
+# A release may target an older .NET than the installed one, and the newer compiler may have more warnings.
 compile() {
     local said
-    said=$(dotnet build "$1" -c Release -v q --nologo -p:RunAnalyzers=false -p:GenerateDocumentationFile=false 2>&1 9>&-) || give_up "$said"
+    said=$(dotnet build "$1" -c Release -v q --nologo -p:RunAnalyzers=false -p:GenerateDocumentationFile=false -p:RollForward=Major \
+        -p:TreatWarningsAsErrors=false 2>&1 9>&-) || give_up "$said"
 }
 
 require_commit() { git cat-file -e "$1^{commit}" 2>/dev/null || skip "this clone has no history back to $1"; }
@@ -19,7 +21,7 @@ once() {
     exec 9>&-
 }
 
-extract() { git archive "$commit" | tar -x -C "$tree"; }
+extract() { git archive "$commit" | tar -x -C "$tree" --exclude global.json; }
 compile_nodes() { compile "$tree/src/Mosaik.Cli" && compile "$tree/tests/Mosaik.EndToEnd.Member" && compile "$tree/tests/Mosaik.EndToEnd.Service"; }
 build_release() { once $latest source extract && once $latest nodes compile_nodes; }
 

@@ -10,8 +10,8 @@ from pathlib import Path
 project, feed, output = (Path(argument).resolve() for argument in sys.argv[1:4])
 arguments = {"TARGETARCH": sys.argv[4]}
 BASE_VARIABLES = {  # the variables of Microsoft's images that the service needs
-    "scratch": {}, "mcr.microsoft.com/dotnet/sdk:10.0": {},
-    "mcr.microsoft.com/dotnet/aspnet:10.0": {"ASPNETCORE_HTTP_PORTS": "8080", "DOTNET_RUNNING_IN_CONTAINER": "true"}}
+    "scratch": {}, "mcr.microsoft.com/dotnet/sdk:11.0": {},
+    "mcr.microsoft.com/dotnet/aspnet:11.0": {"ASPNETCORE_HTTP_PORTS": "8080", "DOTNET_RUNNING_IN_CONTAINER": "true"}}
 ignored = (project / ".dockerignore").read_text().split()
 
 

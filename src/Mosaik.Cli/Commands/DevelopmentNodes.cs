@@ -12,7 +12,7 @@ namespace Mosaik.Cli.Commands;
 /// </summary>
 internal static class DevelopmentNodes
 {
-    private const int MaxDepth = 3, MaxDataDepth = 7, MaxDirectories = 2000; // src/App/bin/Debug/net10.0/data/single has seven levels
+    private const int MaxDepth = 3, MaxDataDepth = 7, MaxDirectories = 2000; // src/App/bin/Debug/net11.0/data/single has seven levels
 
     /// <summary>Returns the arguments that select the development node, or no arguments if the command does not need or find a node.</summary>
     /// <exception cref="UsageException">Several unrelated nodes are running, and the command does not select one.</exception>

@@ -35,7 +35,7 @@ internal sealed class ContextInternals(DbContext db)
         {
             throw new NotSupportedException(
                 $"This version of MosaikNet.EntityFrameworkCore does not support EF Core {typeof(DbContext).Assembly.GetName().Version}. "
-                + "Upgrade the package, or use EF Core 10 or 11.",
+                + "Upgrade the package, or use EF Core 11.",
                 error);
         }
     }

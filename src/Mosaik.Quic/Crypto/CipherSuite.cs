@@ -23,7 +23,6 @@ internal static class CipherSuiteExtensions
     private const ulong AesGcmIntegrityLimit = 1UL << 52;
     private const ulong ChaCha20IntegrityLimit = 1UL << 36;
 
-    // The compiler of SDK 10.0.100 cannot use an internal extension property from another assembly, such as the tests.
     extension(CipherSuite suite)
     {
         /// <summary>Whether the value is one of the three supported suites.</summary>

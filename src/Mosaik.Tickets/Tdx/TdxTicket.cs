@@ -1,9 +1,10 @@
+using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using System.IO.Compression;
 using Mosaik.Discovery;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
-using ZstdSharp;
 
 namespace Mosaik.Tickets.Tdx;
 
@@ -13,7 +14,7 @@ namespace Mosaik.Tickets.Tdx;
 /// </summary>
 public sealed class TdxTicket
 {
-    private const int MaxBytes = 64 * 1024, CompressionLevel = 3;
+    private const int MaxBytes = 64 * 1024;
 
     private TdxTicket(TdxQuote quote, Binding binding) => (Quote, NodeBinding) = (quote, binding);
 
@@ -70,8 +71,9 @@ public sealed class TdxTicket
         writer.WriteVariant(expiration.Time is null ? 0u : 1u);
         if (expiration.Time is { } expiresAt)
             writer.WriteString(FormatTime(expiresAt));
-        using var compressor = new Compressor(CompressionLevel);
-        return new Ticket(Class, compressor.Wrap(writer.Written));
+        var compressed = new byte[ZstandardEncoder.GetMaxCompressedLength(writer.Written.Length)];
+        return ZstandardEncoder.TryCompress(writer.Written, compressed, out var length) ? new Ticket(Class, compressed.AsSpan(0, length))
+            : throw new UnreachableException();
     }
 
     /// <summary>Parses the data of a TDX ticket.</summary>
@@ -84,17 +86,8 @@ public sealed class TdxTicket
     {
         ticket = null;
         var decompressedData = new byte[MaxBytes];
-        int length;
-        try
-        {
-            using var decompressor = new Decompressor();
-            length = decompressor.Unwrap(data, decompressedData);
-        }
-        catch (ZstdException)
-        {
+        if (!ZstandardDecoder.TryDecompress(data, decompressedData, out var length))
             return false;
-        }
-
         var reader = new PostcardReader(decompressedData.AsSpan(0, length));
         if (!reader.TryReadBytes(out var bytes) || !TdxQuote.TryParse(bytes, out var quote))
             return false;

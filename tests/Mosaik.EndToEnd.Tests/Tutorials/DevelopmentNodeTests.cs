@@ -32,7 +32,7 @@ public sealed class DevelopmentNodeTests : IDisposable
     [Fact, Slow]
     public async Task The_CLI_finds_a_single_node_from_above_and_inside_its_data_directory()
     {
-        var data = _solution.CreateSubdirectory("src/App/bin/Debug/net10.0/data/single");
+        var data = _solution.CreateSubdirectory("src/App/bin/Debug/net11.0/data/single");
         await File.WriteAllTextAsync(Path.Combine(_solution.CreateSubdirectory("letters").FullName, "address"), $"{Environment.ProcessId}\nMain Street\nTown\nCountry\n");
         var options = NetworkOptions.SafeDefaults with { Replicas = 1, DataDirectory = data.FullName, Allow = Allowances.TemporaryDirectory };
         await using (var node = await Network.StartAsync("app", options))

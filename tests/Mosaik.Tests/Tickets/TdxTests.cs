@@ -1,8 +1,8 @@
+using System.IO.Compression;
 using System.Security.Cryptography;
 using Mosaik.Discovery;
 using Mosaik.Primitives;
 using Mosaik.Tickets.Tdx;
-using ZstdSharp;
 using static Mosaik.Tests.Tickets.Tokens;
 
 namespace Mosaik.Tests.Tickets;
@@ -75,21 +75,28 @@ public sealed class TdxTests
     [Fact]
     public void The_binding_is_tamper_proof_and_decompression_is_bounded()
     {
-        using var compressor = new Compressor();
-        using var decompressor = new Decompressor();
         var ticket = TdxTicket.Create(Node, Time, Expiration.At(Time.AddHours(1)), static data => Quote(data));
-        var plain = decompressor.Unwrap(ticket.Data.Span).ToArray();
-        Assert.True(_any.TryValidate(compressor.Wrap(plain), Node, out _));
+        var plain = new byte[64 * 1024];
+        Assert.True(ZstandardDecoder.TryDecompress(ticket.Data.Span, plain, out var length));
+        plain = plain[..length];
+        Assert.True(_any.TryValidate(Compress(plain), Node, out _));
         for (var i = plain.Length - 128; i < plain.Length; i++)
         {
             byte[] changed = [.. plain];
             changed[i] ^= 1;
-            Assert.False(_any.TryValidate(compressor.Wrap(changed), Node, out _));
+            Assert.False(_any.TryValidate(Compress(changed), Node, out _));
         }
 
-        Assert.False(TdxTicket.TryParse(compressor.Wrap([.. plain, .. new byte[1_000_000]]), out _));
+        Assert.False(TdxTicket.TryParse(Compress([.. plain, .. new byte[1_000_000]]), out _));
         for (var i = 0; i < ticket.Data.Length; i++)
             Assert.False(TdxTicket.TryParse(ticket.Data.Span[..i], out _));
+    }
+
+    private static byte[] Compress(byte[] plain)
+    {
+        var compressed = new byte[ZstandardEncoder.GetMaxCompressedLength(plain.Length)];
+        Assert.True(ZstandardEncoder.TryCompress(plain, compressed, out var length));
+        return compressed[..length];
     }
 
     private static string Hex(int fill) => Convert.ToHexStringLower(Enumerable.Repeat((byte)fill, 48).ToArray());

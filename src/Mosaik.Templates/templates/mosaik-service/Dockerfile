@@ -5,7 +5,7 @@
 FROM scratch AS feed
 
 # The SDK runs on the builder's own processor, and compiles for the target.
-FROM --platform=$BUILDPLATFORM mcr.microsoft.com/dotnet/sdk:10.0 AS build
+FROM --platform=$BUILDPLATFORM mcr.microsoft.com/dotnet/sdk:11.0 AS build
 ARG TARGETARCH
 WORKDIR /src
 # The packages and the CLI have their own layers, which an edit of the code does not rebuild.
@@ -25,7 +25,7 @@ RUN --mount=from=feed,target=/feed dotnet publish "PROJECT_NAME.csproj" -a $TARG
 
 # This image has the time zones. Alpine and chiseled images have them only in their "-extra" variants.
 # The stage runs no command, so that a build for another platform needs no emulator.
-FROM mcr.microsoft.com/dotnet/aspnet:10.0
+FROM mcr.microsoft.com/dotnet/aspnet:11.0
 # A new Docker volume takes the owner of this directory.
 COPY --from=build --chown=1654:1654 /data /data
 COPY --from=build /tools /tools
