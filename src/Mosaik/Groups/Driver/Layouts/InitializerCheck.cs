@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Layouts;
 
 /// <summary>
-/// Refuses the defaults that a source-generated JSON context ignores. Such a context sets every <c>init</c> property, so an older value
+/// Refuses the defaults that a JSON context ignores if it was generated for .NET 10 or earlier. It sets every <c>init</c> property, so an older value
 /// that lacks a new property reads as zero, and replicas of two releases then differ. Thread-safe.
 /// </summary>
 internal sealed class InitializerCheck
@@ -24,7 +24,7 @@ internal sealed class InitializerCheck
         if (property is not null)
         {
             throw new MosaikConfigurationException(property, "has an initializer that a source-generated JSON context ignores, so a value without the property "
-                + "would read as zero or null. Replace init with set, or use a constructor parameter with a default");
+                + "would read as zero or null. Let the context's project target .NET 11, or replace init with set");
         }
 
         _checkedTypes.TryAdd(root.Type, true);
