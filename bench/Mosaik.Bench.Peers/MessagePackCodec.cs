@@ -45,7 +45,7 @@ public sealed class MessagePackCodec() : CodecSide("messagepack")
             {
                 output.ResetWrittenCount();
                 MessagePackSerializer.Serialize(output, value);
-                KeepAlive(MessagePackSerializer.Deserialize<T>(output.WrittenMemory));
+                KeepAlive(MessagePackSerializer.Deserialize<T>(output.WrittenSpan));
             }
         };
     }

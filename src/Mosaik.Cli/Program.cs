@@ -58,7 +58,7 @@ internal static class Program
         catch (UsageException usageError)
         {
             var command = string.Join(' ', ["mosaik", .. commandPath]);
-            await stderr.WriteLineAsync(FormatError(parseResult, $"{command}: {usageError.Message.TrimEnd('.')} (see '{command} --help')"));
+            await stderr.WriteLineAsync(FormatError(parseResult, $"{command}: {usageError.Message.TrimEnd('.')} (see '{command} --help')"), CancellationToken.None);
             return ExitCode.Usage;
         }
         catch (IOException error) when (SystemConsole.Current.IsOutputClosedError(error))
@@ -67,7 +67,7 @@ internal static class Program
         }
         catch (Exception error) when (error is ToolException or MosaikException or IOException or UnauthorizedAccessException)
         {
-            await stderr.WriteLineAsync(FormatError(parseResult, $"mosaik: {configuration.Advice.Complete(error.Message)}"));
+            await stderr.WriteLineAsync(FormatError(parseResult, $"mosaik: {configuration.Advice.Complete(error.Message)}"), CancellationToken.None);
             return ExitCode.Failure;
         }
     }

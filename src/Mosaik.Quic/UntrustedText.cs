@@ -21,7 +21,7 @@ internal static class UntrustedText
     {
         var result = new StringBuilder(text.Length);
         foreach (var rune in text.EnumerateRunes())
-            result.Append((IsSafe(rune, allowedControlChars) ? rune : Rune.ReplacementChar).ToString());
+            result.Append(IsSafe(rune, allowedControlChars) ? rune : Rune.ReplacementChar);
         return result.ToString();
     }
 

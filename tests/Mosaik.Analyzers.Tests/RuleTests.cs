@@ -59,7 +59,7 @@ public sealed partial class RuleTests
     public void The_compiler_of_the_oldest_SDK_can_load_the_analyzer()
     {
         var references = typeof(MosaikAnalyzer).Assembly.GetReferencedAssemblies();
-        Assert.Equal(new Version(5, 0, 0, 0), Assert.Single(references, static each => each.Name == "Microsoft.CodeAnalysis").Version);
+        Assert.Equal(new Version(5, 12, 0, 0), Assert.Single(references, static each => each.Name == "Microsoft.CodeAnalysis").Version);
         Assert.DoesNotContain(references, static each => each.FullName.Contains("Workspaces", StringComparison.Ordinal));
     }
 

@@ -263,7 +263,7 @@ public sealed class VectorTests
 
     private sealed class Vector(string json)
     {
-        public JsonElement Root { get; } = JsonDocument.Parse(json).RootElement;
+        public JsonElement Root { get; } = JsonElement.Parse(json);
 
         public string Name => Root.GetProperty("name").GetString()!;
 

@@ -338,7 +338,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             await foreach (var update in map.WatchAsync().ConfigureAwait(false))
             {
                 _lastEntries = update.Snapshot;
-                if (update.Changes.Any())
+                if (update.Changes.Count > 0)
                     NotifyChanged();
             }
         }

@@ -74,12 +74,12 @@ internal static class BackupCommands
         ClusterCommands.PrintTable(parseResult, ["group", "type", "from", "to", "bytes", "directory", "cluster"], [.. rows]);
         var stderr = parseResult.InvocationConfiguration.Error;
         foreach (var line in groups.SelectMany(static group => group.Problems.Select(problem => $"{group.Name}: {problem.Message}")))
-            await stderr.WriteLineAsync(UntrustedText.SanitizeLine(line));
+            await stderr.WriteLineAsync(UntrustedText.SanitizeLine(line), CancellationToken.None);
         var corruptedCount = groups.Count(static group => group.Problems.Count > 0);
         if (corruptedCount > 0)
             throw new ToolException($"the backup of {Phrases.FormatCount(corruptedCount, "group")} cannot be read completely");
         if (verifiesData)
-            await stderr.WriteLineAsync($"the backup of {Phrases.FormatCount(groups.Count, "group")} is intact");
+            await stderr.WriteLineAsync($"the backup of {Phrases.FormatCount(groups.Count, "group")} is intact", CancellationToken.None);
     }
 
     public static async Task ReadAsync(ParseResult parseResult, Func<BackupReader, Task> read, CancellationToken cancellation)

@@ -54,7 +54,8 @@ internal static class BackupExportCommand
             throw new ToolException($"the backup has no write to '{name}' until that time; choose a time that 'mosaik backup list' shows");
         await SharedMemoryLimit.CheckAsync(parseResult, manifest.TotalBytes);
         var stderr = parseResult.InvocationConfiguration.Error;
-        await stderr.WriteLineAsync($"reading the state of {BackupLocation.FormatTime(point.Time)}{(decision.Reason is { } warning ? $"; warning: {warning}" : "")}");
+        await stderr.WriteLineAsync($"reading the state of {BackupLocation.FormatTime(point.Time)}{(decision.Reason is { } warning ? $"; warning: {warning}" : "")}",
+            CancellationToken.None);
         try
         {
             await Task.Run(() => ExportCommand.Export(parseResult, $"'{name}'", point.Epoch.Record.Label, manifest.Layout, table, Replay, cancellation), cancellation);

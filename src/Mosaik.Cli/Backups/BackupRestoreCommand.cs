@@ -86,11 +86,12 @@ internal static class BackupRestoreCommand
         if (await restore.RunAsync(plan, parseResult.GetValue(ClusterCommands.Wait) ?? DefaultCopyTimeout, cancellation) is { } failure)
             throw new ToolException(failure);
         var count = Phrases.FormatCount(plan.Selected.Count, "group");
-        await stderr.WriteLineAsync(time is { } target ? $"restored {count} to {BackupCommands.FormatTime(target)}" : $"undid the restore of {count}");
+        await stderr.WriteLineAsync(time is { } target ? $"restored {count} to {BackupCommands.FormatTime(target)}" : $"undid the restore of {count}", CancellationToken.None);
         foreach (var leader in time is null ? [] : plan.Selected.Select(static step => step.Member))
-            await stderr.WriteLineAsync($"to undo the restore of {leader.DisplayName}, restore that group to {await DescribeUndoTimeAsync(session.Client, leader, cancellation)}");
+            await stderr.WriteLineAsync($"to undo the restore of {leader.DisplayName}, restore that group to {await DescribeUndoTimeAsync(session.Client, leader, cancellation)}",
+                CancellationToken.None);
         if (time is not null && plan.HasBarrier)
-            await stderr.WriteLineAsync("to undo the whole restore, pass --all with the earliest of these times");
+            await stderr.WriteLineAsync("to undo the whole restore, pass --all with the earliest of these times", CancellationToken.None);
         return ExitCode.Success;
     }
 

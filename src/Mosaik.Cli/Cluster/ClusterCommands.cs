@@ -76,10 +76,10 @@ internal static class ClusterCommands
         var stderr = parseResult.InvocationConfiguration.Error;
         var confirmationWord = parseResult.CommandResult.Command.Name;
         foreach (var risk in risks)
-            await stderr.WriteLineAsync($"- {risk}");
+            await stderr.WriteLineAsync($"- {risk}", CancellationToken.None);
         if (parseResult.GetValue(Yes))
             return;
-        await stderr.WriteLineAsync($"To continue, type '{confirmationWord}':");
+        await stderr.WriteLineAsync($"To continue, type '{confirmationWord}':", CancellationToken.None);
 
         // Reading the console cannot be canceled, so read on another thread and cancel only the wait.
         var answer = await Task.Run(Console.In.ReadLine, cancellation).WaitAsync(cancellation);

@@ -78,7 +78,7 @@ internal static class ClusterRecoverCommand
         if (recoveredGroups.Count < lostQuorumCount)
             throw new ToolException($"{recoveredGroups.Count} of the {lostQuorumCount} groups without a quorum were recovered");
         await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync(
-            $"recovered {Phrases.FormatCount(lostQuorumCount, "group")}; start the missing replicas, which copy the data and become voters");
+            $"recovered {Phrases.FormatCount(lostQuorumCount, "group")}; start the missing replicas, which copy the data and become voters", CancellationToken.None);
         return ExitCode.Success;
     }
 

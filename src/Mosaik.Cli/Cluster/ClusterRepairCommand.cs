@@ -63,7 +63,7 @@ internal static class ClusterRepairCommand
         if (verdict.Differing.Length > 0)
             throw new ToolException("the states differ again, so Apply is probably not deterministic; stop the commands, repeat the repair, and then correct Apply");
         await parseResult.InvocationConfiguration.Error.WriteLineAsync(
-            $"{ClusterVerifyCommand.FormatNames(session, verdict.Agreeing)} have the same state at log index {verdict.Index}");
+            $"{ClusterVerifyCommand.FormatNames(session, verdict.Agreeing)} have the same state at log index {verdict.Index}", CancellationToken.None);
         return ExitCode.Success;
     }
 

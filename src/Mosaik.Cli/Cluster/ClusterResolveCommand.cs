@@ -39,7 +39,7 @@ internal static class ClusterResolveCommand
         var conflicts = await FindConflictsAsync(session, cancellation);
         if (conflicts.Count == 0)
         {
-            await stderr.WriteLineAsync("no node reports conflicting histories");
+            await stderr.WriteLineAsync("no node reports conflicting histories", CancellationToken.None);
             return ExitCode.Success;
         }
 
@@ -49,7 +49,8 @@ internal static class ClusterResolveCommand
         if (choice is null)
         {
             await stderr.WriteLineAsync(
-                "Save the collections, tables and work queues that you need with 'export --from NODE'. Then run this command with --keep older or --keep younger.");
+                "Save the collections, tables and work queues that you need with 'export --from NODE'. Then run this command with --keep older or --keep younger.",
+                CancellationToken.None);
             return ExitCode.Unhealthy;
         }
 
@@ -91,7 +92,7 @@ internal static class ClusterResolveCommand
             throw new ToolException("the decision has been made, but has not reached all members yet; run 'mosaik status'");
         if (resolvedGroups.Count < conflicts.Count)
             throw new ToolException($"{resolvedGroups.Count} of {conflicts.Count} conflicts were resolved");
-        await stderr.WriteLineAsync($"resolved {Phrases.FormatCount(resolvedGroups.Count, "conflict")}");
+        await stderr.WriteLineAsync($"resolved {Phrases.FormatCount(resolvedGroups.Count, "conflict")}", CancellationToken.None);
         return ExitCode.Success;
     }
 

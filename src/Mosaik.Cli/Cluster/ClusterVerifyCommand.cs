@@ -50,7 +50,7 @@ internal static class ClusterVerifyCommand
         if (results.Exists(static result => result.Verdict is { Skipped.Length: > 0 }))
         {
             await parseResult.InvocationConfiguration.Error.WriteLineAsync(
-                "a member is skipped if it is alone, catches up or runs another release, or if its state machine needs IStateChecksum to be compared");
+                "a member is skipped if it is alone, catches up or runs another release, or if its state machine needs IStateChecksum to be compared", CancellationToken.None);
         }
 
         if (results.Find(static result => result.Verdict is { Differing.Length: > 0 }).Group is { } differing)

@@ -52,7 +52,7 @@ internal static class StaleExport
         shape.ApplyLayout(layout);
         await parseResult.InvocationConfiguration.Error.WriteLineAsync(
             $"warning: the data may be stale. It is the copy on {session.GetNodeName(source.Node)}, "
-            + $"which has applied {source.CommitIndex} of its {source.LastLogPosition.Index} log entries, and no leader has confirmed it");
+            + $"which has applied {source.CommitIndex} of its {source.LastLogPosition.Index} log entries, and no leader has confirmed it", CancellationToken.None);
         ItemExport.Write(parseResult, shape, layout, items.Select(shape.ToRow), items.Count, cancellation);
         return true;
     }

@@ -71,13 +71,13 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
         {
             await _stderr.WriteLineAsync(
                 $"{Count(RowEffect.Added)} added, {Count(RowEffect.Changed)} changed, {Count(RowEffect.Unchanged)} unchanged"
-                + (AddsOnlyMissing ? $", {Count(RowEffect.Kept)} kept although the file differs" : "")).ConfigureAwait(false);
+                + (AddsOnlyMissing ? $", {Count(RowEffect.Kept)} kept although the file differs" : ""), CancellationToken.None).ConfigureAwait(false);
         }
 
         // Scripts parse the last line.
         var (count, expired) = (_processedCount - Count(RowEffect.Kept) - Count(RowEffect.Expired), Count(RowEffect.Expired));
         var (items, skipped) = ($"{count} {(count == 1 ? "item" : "items")}", expired == 0 ? "" : $", and {(IsDryRun ? "skip" : "skipped")} {expired} that had expired");
-        await _stderr.WriteLineAsync(IsDryRun ? $"would import {items}{skipped}; nothing was written" : $"imported {items}{skipped}").ConfigureAwait(false);
+        await _stderr.WriteLineAsync(IsDryRun ? $"would import {items}{skipped}; nothing was written" : $"imported {items}{skipped}", CancellationToken.None).ConfigureAwait(false);
 
         int Count(RowEffect effect) => Effects?[(int)effect] ?? 0;
     }
@@ -124,7 +124,7 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
                 if (Growth is not null)
                     _memory?.Check(Growth.CompressedBytes, Growth.UncompressedBytes, $"up to line {_line} of {file.DisplayName}");
                 if (PassesMilestone(totalCount, batch.Items.Count))
-                    await _stderr.WriteLineAsync($"checked {totalCount} items").ConfigureAwait(false);
+                    await _stderr.WriteLineAsync($"checked {totalCount} items", CancellationToken.None).ConfigureAwait(false);
             }
         }
         catch (RefusedRowException error)
@@ -157,7 +157,7 @@ internal sealed class ItemImport(ImportFile file, ParseResult parseResult)
             _processedCount += items.Count;
             progress.Report(_processedCount);
             if (!progress.IsVisible && PassesMilestone(_processedCount, items.Count))
-                await _stderr.WriteLineAsync($"processed {_processedCount} of {totalCount} items").ConfigureAwait(false);
+                await _stderr.WriteLineAsync($"processed {_processedCount} of {totalCount} items", CancellationToken.None).ConfigureAwait(false);
         }
 
         if (_processedCount != totalCount)

@@ -39,7 +39,7 @@ internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> valueType)
         var revision = await once.WriteAsync(value, cancellation).ConfigureAwait(false);
         if (once.TryRead(out var storedValue) && !EqualityComparer<T>.Default.Equals(storedValue, value))
             await Console.Error.WriteLineAsync(
-                "mosaik: a different value is already set, and was not replaced").ConfigureAwait(false);
+                "mosaik: a different value is already set, and was not replaced", CancellationToken.None).ConfigureAwait(false);
         return revision;
     }
 

@@ -64,9 +64,10 @@ internal static class CallCommand
         var text = json is null ? Convert.ToBase64String(body) : JsonText.EscapeForTerminal(json);
         var (field, plainText) = (isError ? "error" : "response", json is null ? Base64Prefix + text : text);
         if (context.IsJsonOutput)
-            await arguments.InvocationConfiguration.Output.WriteLineAsync(json is null ? $$"""{"{{field}}Base64":"{{text}}"}""" : $$"""{"{{field}}":{{text}}}""");
+            await arguments.InvocationConfiguration.Output.WriteLineAsync(json is null ? $$"""{"{{field}}Base64":"{{text}}"}""" : $$"""{"{{field}}":{{text}}}""",
+                CancellationToken.None);
         else if (!isError && body.Length > 0)
-            await arguments.InvocationConfiguration.Output.WriteLineAsync(plainText);
+            await arguments.InvocationConfiguration.Output.WriteLineAsync(plainText, CancellationToken.None);
         return isError ? throw new ToolException($"the function '{name}' returned an error: {plainText}") : ExitCode.Success;
 
         JsonTranscoder CreateTranscoder(Layout? layout, string? type) =>

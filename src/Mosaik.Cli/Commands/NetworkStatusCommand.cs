@@ -68,7 +68,8 @@ internal static class NetworkStatusCommand
         if (overview is { IsSettled: false, Health.Level: Level.Healthy })
             throw new ToolException($"not all nodes have answered yet, so the health of the network is unknown; {advice}");
         if (!overview.IsSettled)
-            await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync($"not all nodes have answered yet, so this report is incomplete; {advice}");
+            await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync($"not all nodes have answered yet, so this report is incomplete; {advice}",
+                CancellationToken.None);
         var clusterId = context.Network.Groups.Context.Cluster.Id;
         var lines = context.IsJsonOutput
             ? [OverviewJson.Format(overview, isHealthOnly: true, clusterId)]
@@ -76,9 +77,9 @@ internal static class NetworkStatusCommand
                 .Concat(FaultTolerance.Describe(overview)).Concat(FormatCapacity(overview)).Concat(HealthText.DescribeSharedSubscriptions(overview))
                 .Concat(HealthText.DescribeVersions(overview));
         foreach (var line in lines)
-            await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
+            await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line, CancellationToken.None);
         if (clusterId is not null && !context.IsJsonOutput)
-            await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync($"The cluster id (Mosaik:ClusterId) is {clusterId}");
+            await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync($"The cluster id (Mosaik:ClusterId) is {clusterId}", CancellationToken.None);
         return overview.Health.Level switch { Level.Healthy => ExitCode.Success, Level.Degraded => ExitCode.Degraded, _ => ExitCode.Unhealthy };
     }
 }

@@ -111,7 +111,7 @@ internal static class RelayCommand
             var options = CreateServerOptions(parseResult, logging);
             await using var relay = await RelayServer.StartAsync(options, cancellation);
             foreach (var url in Verbosity.IsQuiet(parseResult) ? [] : relay.Urls)
-                await parseResult.InvocationConfiguration.Error.WriteLineAsync(url.AbsoluteUri);
+                await parseResult.InvocationConfiguration.Error.WriteLineAsync(url.AbsoluteUri, CancellationToken.None);
             LogStartup(logging.CreateLogger("Mosaik.Relay"), relay, options);
             await Task.Delay(Timeout.Infinite, cancellation);
         }
@@ -121,7 +121,7 @@ internal static class RelayCommand
         }
         catch (Exception error) when (error is RelayServerException or ToolException)
         {
-            await parseResult.InvocationConfiguration.Error.WriteLineAsync(UntrustedText.SanitizeLine($"mosaik {Name}: {error.Message}"));
+            await parseResult.InvocationConfiguration.Error.WriteLineAsync(UntrustedText.SanitizeLine($"mosaik {Name}: {error.Message}"), CancellationToken.None);
         }
 
         return ExitCode.Failure;

@@ -54,7 +54,7 @@ internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, F
     /// an open handle would prevent the node from replacing the file.
     /// </summary>
     public static FrozenDirectory CaptureTextFile(string path, string name) =>
-        new(path, CopyTextFile(path, name) is { } file ? new Dictionary<string, FrozenFile>(StringComparer.Ordinal) { [name] = file } : [], []);
+        new(path, CopyTextFile(path, name) is { } file ? new Dictionary<string, FrozenFile>(StringComparer.Ordinal) { [name] = file } : [with(StringComparer.Ordinal)], []);
 
     /// <summary>Whether the name identifies a log segment or a snapshot: 16 hexadecimal digits and an extension.</summary>
     public static bool IsJournalFile(string name) =>

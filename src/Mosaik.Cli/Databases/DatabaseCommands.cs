@@ -125,7 +125,7 @@ internal static class DatabaseCommands
             await RequireUnusedAsync(); // a deployment may have started while the prompt was open
         if (!await database.DropAsync([target.Id], cancellation))
             throw new ToolException($"a replica changed the schema at the same time, so {title} was kept or created again; check 'mosaik database show {CommandAdvice.FormatArguments(path.Database)}'");
-        await parseResult.InvocationConfiguration.Error.WriteLineAsync($"dropped {title}");
+        await parseResult.InvocationConfiguration.Error.WriteLineAsync($"dropped {title}", CancellationToken.None);
 
         bool IsSelected(SchemaObject item) => item.Table == state.Catalog.GetDisplayName(table) && (item.IsIndex ? item.Index == index || item.IdText == index : index is null);
 

@@ -39,7 +39,7 @@ internal static class DatabaseExport
                 var (rows, refusal) = TableExport.Create(state, table.Name);
                 if (rows is null)
                 {
-                    await stderr.WriteLineAsync(UntrustedText.SanitizeLine($"warning: a table is omitted, because {refusal}"));
+                    await stderr.WriteLineAsync(UntrustedText.SanitizeLine($"warning: a table is omitted, because {refusal}"), CancellationToken.None);
                     continue;
                 }
 
@@ -53,7 +53,8 @@ internal static class DatabaseExport
 
             Directory.Move(temporary, path);
             new SystemDisk(parent).FlushDirectory();
-            await stderr.WriteLineAsync($"exported {Phrases.FormatCount(rowCount, "row")} of {Phrases.FormatCount(tableCount, "table")} at revision {state.Revision}");
+            await stderr.WriteLineAsync($"exported {Phrases.FormatCount(rowCount, "row")} of {Phrases.FormatCount(tableCount, "table")} at revision {state.Revision}",
+                CancellationToken.None);
         }
         finally
         {

@@ -38,12 +38,12 @@ internal static class BackupAllCommand
                 if (BackUpGroup(nodeDirectory, id, target, cancellation) is not { } report)
                     continue;
                 writtenCount++;
-                await parseResult.InvocationConfiguration.Output.WriteLineAsync(report);
+                await parseResult.InvocationConfiguration.Output.WriteLineAsync(report, CancellationToken.None);
             }
             catch (Exception error) when (error is ToolException or IOException or UnauthorizedAccessException)
             {
                 failedCount++;
-                await parseResult.InvocationConfiguration.Error.WriteLineAsync(UntrustedText.SanitizeLine($"mosaik: group {id:S}: {error.Message}"));
+                await parseResult.InvocationConfiguration.Error.WriteLineAsync(UntrustedText.SanitizeLine($"mosaik: group {id:S}: {error.Message}"), CancellationToken.None);
             }
         }
 

@@ -41,7 +41,7 @@ internal static class BackupCommand
             throw new ToolException("this member has no log entries for the group, so there is nothing to back up");
         var bytes = BackupFile.Write(parseResult.GetRequiredValue(Target), nodeDirectory, id, group.GetRequiredFiles(directory), cancellation);
         await parseResult.InvocationConfiguration.Output.WriteLineAsync(
-            $"backed up group {id:S} up to entry {group.Log.Last.Index} ({GroupCommands.FormatSize(bytes)})");
+            $"backed up group {id:S} up to entry {group.Log.Last.Index} ({GroupCommands.FormatSize(bytes)})", CancellationToken.None);
     }
 
     /// <summary>

@@ -39,10 +39,10 @@ internal static class RecoverCommand
         if (group.Metadata.Condition == JournalCondition.StaleCopy) // it lacks data that it once reported as durable
             throw new ToolException("this member's data is a stale copy; use another member, or, if there is none, back up this copy and restore the backup");
         Recovery.ValidateSoleVoter(group, node.Peer);
-        await stderr.WriteLineAsync(FormatRisks(group, node));
+        await stderr.WriteLineAsync(FormatRisks(group, node), CancellationToken.None);
         if (!parseResult.GetValue(ClusterCommands.Yes))
         {
-            await stderr.WriteLineAsync("To continue, type the id of the group:");
+            await stderr.WriteLineAsync("To continue, type the id of the group:", CancellationToken.None);
 
             // Reading the console cannot be cancelled.
             var confirmation = await Task.Run(Console.In.ReadLine, cancellation).WaitAsync(cancellation);
@@ -54,8 +54,8 @@ internal static class RecoverCommand
 
         Recovery.MakeSoleVoter(node, group);
         await parseResult.InvocationConfiguration.Output.WriteLineAsync(
-            $"recovered group {id:S} at entry {group.Log.Last.Index}, with node {node.Peer} as its only voter");
-        await stderr.WriteLineAsync(NextSteps);
+            $"recovered group {id:S} at entry {group.Log.Last.Index}, with node {node.Peer} as its only voter", CancellationToken.None);
+        await stderr.WriteLineAsync(NextSteps, CancellationToken.None);
     }
 
     private static string FormatRisks(StoredGroup group, NodeDirectory node)

@@ -46,8 +46,8 @@ internal static class RestoreCommand
         using (node.Lock())
             Recovery.Restore(node, backup, group, cancellation);
         await parseResult.InvocationConfiguration.Output.WriteLineAsync(
-            $"restored group {group.Id:S} up to entry {group.Log.Last.Index}, for node {node.Peer}");
-        await parseResult.InvocationConfiguration.Error.WriteLineAsync(RecoverCommand.NextSteps);
+            $"restored group {group.Id:S} up to entry {group.Log.Last.Index}, for node {node.Peer}", CancellationToken.None);
+        await parseResult.InvocationConfiguration.Error.WriteLineAsync(RecoverCommand.NextSteps, CancellationToken.None);
     }
 
     /// <summary>Creates a data directory with a node identity, in the same way as a node does when it first starts.</summary>

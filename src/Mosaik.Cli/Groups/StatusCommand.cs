@@ -69,7 +69,7 @@ internal static class StatusCommand
                 ? FormatJson(group, members, overview)
                 : FormatText(group, members, overview, isFirst: group == groups[0]);
             foreach (var line in lines)
-                await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
+                await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line, CancellationToken.None);
         }
 
         if (groups.Find(static group => FindWriteBlocker(group) is not null) is { } unavailableGroup)

@@ -180,7 +180,8 @@ internal static partial class JobsCommand
         var group = ValidateGroup(queue, context.ParseResult.GetRequiredValue(GroupToRemove)) ?? "";
         await TranslateErrorsAsync(queue.ExecuteOperationAsync(new QueueOperation(Verb.RemoveGroup, group, Number: 0, Definition: ""), cancellation));
         if (queue.Read(replica => replica.FindGroup(group) is not null))
-            await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync("the group was emptied, but a node that lists it in ConsumerGroups has created it again");
+            await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync("the group was emptied, but a node that lists it in ConsumerGroups has created it again",
+                CancellationToken.None);
     }
 
     private static async Task<T> TranslateErrorsAsync<T>(ValueTask<T> call)

@@ -239,6 +239,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     /// <summary>Returns the names of the components that write replicated data.</summary>
     private HashSet<string> GetStoredNames() =>
     [
+        with(StringComparer.Ordinal),
         .. registration.Components.Where(static component => component is { Kind: not ("producer" or "consumer" or "cache"), IsReader: false })
             .Select(static component => component.Name),
     ];

@@ -18,7 +18,7 @@ public sealed class QlogTraceTests
         }
         client.Close(7, "x");
         world.RunUntil(() => client.Drained && peer.Drained);
-        string[] names = [.. lines.Select(static line => JsonDocument.Parse(line).RootElement.GetProperty("name").GetString()!)];
+        string[] names = [.. lines.Select(static line => JsonElement.Parse(line).GetProperty("name").GetString()!)];
         string[] expected =
         [
             "connectivity:connection_started", "transport:packet_sent", "transport:packet_received", "security:key_updated",

@@ -63,7 +63,7 @@ public sealed class DatagramHandleTests
 
             var file = Assert.Single(directory.GetFiles("*-client.sqlog"));
             var records = File.ReadAllText(file.FullName).Split('\x1e', StringSplitOptions.RemoveEmptyEntries)
-                .Select(static record => JsonDocument.Parse(record).RootElement).ToArray();
+                .Select(static record => JsonElement.Parse(record)).ToArray();
             Assert.Equal("JSON-SEQ", records[0].GetProperty("qlog_format").GetString());
             Assert.Equal("client", records[0].GetProperty("trace").GetProperty("vantage_point").GetProperty("type").GetString());
             Assert.Equal(0, records[1].GetProperty("time").GetDouble());

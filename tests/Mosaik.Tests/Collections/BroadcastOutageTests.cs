@@ -91,7 +91,7 @@ public sealed class BroadcastOutageTests : IDisposable
         await _source.When.Online();
         await _source.SetAsync("stock", 0);
         await _cluster.DelayAsync(30);
-        Assert.True(copy.ContainsKey("stock") && _sender.Listeners.Any());
+        Assert.True(copy.ContainsKey("stock") && _sender.Listeners.Count > 0);
         _ = ListenAsync(hidesScope ? listener.Where(static message => !message.IsGap) : listener);
 
         async Task ListenAsync(IAsyncEnumerable<BroadcastMessage<double>> messages)

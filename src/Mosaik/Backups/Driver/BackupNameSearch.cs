@@ -120,7 +120,8 @@ internal sealed class BackupNameSearch(GroupBackup groupBackup)
         NameRecord MarkIfOpened(NameRecord record, string directory) => record with { IsOpen = record.IsOpen || GetOpenedDirectories().Contains(directory) };
     }
 
-    private HashSet<string> GetOpenedDirectories() => [.. groupBackup.Context.NodeContext.Definitions.GetOpenedIdsWithoutSafety().Select(BackupNames.GetGroupDirectory)];
+    private HashSet<string> GetOpenedDirectories() =>
+        [with(StringComparer.Ordinal), .. groupBackup.Context.NodeContext.Definitions.GetOpenedIdsWithoutSafety().Select(BackupNames.GetGroupDirectory)];
 
     // A peer that has both groups runs them side by side, or reports the earlier one from its own directory. A hosted name is unique.
     private bool RunsSideBySideOnPeer(string prefix) => groupBackup.Context is { HostedId: null } context

@@ -23,7 +23,7 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     private static readonly Dictionary<IPEndPoint, MetricsEndpoint> SharedEndpoints = [];
 
     private readonly ConcurrentDictionary<string, MetricFamily> _families = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, int> _nodeCounts = []; // nodes per network; guarded by SharedLock
+    private readonly Dictionary<string, int> _nodeCounts = [with(StringComparer.Ordinal)]; // nodes per network; guarded by SharedLock
     private readonly Dictionary<(string Network, string Group), int> _memberCounts = []; // local members; guarded by SharedLock
     private readonly MeterListener _listener;
     private readonly HttpResponder _responder;
@@ -148,7 +148,7 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     {
         HashSet<string> networks;
         lock (SharedLock)
-            networks = [.. _nodeCounts.Keys];
+            networks = [with(StringComparer.Ordinal), .. _nodeCounts.Keys];
         var text = new StringBuilder();
         foreach (var family in _families.Values.OrderBy(static f => f.Name, StringComparer.Ordinal))
             family.WriteTo(text, series => series.Labels.Any(l => l.Key == NetworkLabel && l.Value is string network && networks.Contains(network)));

@@ -25,7 +25,7 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     /// <summary>Whether a value must pass the <see cref="JsonNameCheck"/>.</summary>
     public bool ChecksNames { get; init; }
 
-    public JsonTypeInfo<T> ReadContract => field ??= (JsonTypeInfo<T>)readOptions.GetTypeInfo(typeof(T));
+    public JsonTypeInfo<T> ReadContract => field ??= readOptions.GetTypeInfo<T>();
 
     /// <summary>Like <see cref="ReadContract"/>, but for the underlying type if <typeparamref name="T"/> is a nullable value type.</summary>
     public JsonTypeInfo? UnderlyingReadContract => field ??= readOptions.FindContract(typeof(T));

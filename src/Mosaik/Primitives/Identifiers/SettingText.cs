@@ -115,7 +115,7 @@ public static class SettingText
             if (rune.IsBmp && rune.Value != ' ' && IsInvisible((char)rune.Value))
                 builder.Append(CultureInfo.InvariantCulture, $"\\u{rune.Value:X4}");
             else
-                builder.Append(rune.ToString());
+                builder.Append(rune);
         }
 
         return builder.ToString();

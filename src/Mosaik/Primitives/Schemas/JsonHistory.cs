@@ -102,7 +102,7 @@ internal sealed class JsonHistory(ImmutableArray<Layout> schemas, Layout current
         {
             var isRunning = schemas[i].Equals(current);
             var between = isRunning ? [] : writers[(i + 1)..];
-            var accepted = new Lazy<HashSet<string>>(() => [.. between.SelectMany(later => JsonCompatibility.GetCauses(later, writers[i]))]);
+            var accepted = new Lazy<HashSet<string>>(() => [with(StringComparer.Ordinal), .. between.SelectMany(later => JsonCompatibility.GetCauses(later, writers[i]))]);
             foreach (var change in JsonCompatibility.Compare(reader, writers[i], between).Where(change => isRunning || change.Kind != JsonChangeKind.RemovedRequired))
             {
                 if (MayVaryAlready(change, running))

@@ -32,7 +32,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     // Collects garbage before the heap reaches its hard limit, at which the runtime would have no memory left to compact the heap.
     private readonly HeapGuard? _earlyGcTrigger =
         context.Budget is { Probe: SystemProbe probe, MemoryQuota: < Usage.Unlimited } ? new(probe.HeapLimit) : null;
-    private readonly HashSet<string> _warnedResources = [];
+    private readonly HashSet<string> _warnedResources = [with(StringComparer.Ordinal)];
     private readonly GuardedGauge _usedGauge =
         context.Meter.CreateGauge<long>("mosaik.quota.used", "By", "Bytes that count against the memory or disk quota.");
     private readonly GuardedGauge _limitGauge = context.Meter.CreateGauge<long>("mosaik.quota.limit", "By", "The memory or disk quota.");

@@ -19,7 +19,7 @@ internal sealed class RegisteredNames(GroupsContext context, NodeDataDirectory d
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100), ShutdownTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly Lazy<HashSet<string>> _previousLines = new(() => [.. ReadLines(dataDirectory, FileName)], LazyThreadSafetyMode.PublicationOnly);
+    private readonly Lazy<HashSet<string>> _previousLines = new(() => [with(StringComparer.Ordinal), .. ReadLines(dataDirectory, FileName)], LazyThreadSafetyMode.PublicationOnly);
     private readonly Lazy<string[]> _previousReplacements = new(() => ReadLines(dataDirectory, ReplacementsFileName), LazyThreadSafetyMode.PublicationOnly);
     private readonly ConcurrentDictionary<string, bool> _tableLines = new(StringComparer.Ordinal), _replacements = new(StringComparer.Ordinal);
     private readonly Lock _lock = new();

@@ -88,7 +88,7 @@ internal sealed partial class TableOutboxStore(TableDriver driver, CollectionIns
     // Report no jobs while offline, because the replica may hold jobs that were rolled back or forwarded long ago. The status report
     // already shows the outage.
     public ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken) =>
-        new(instance.Group.IsOnline ? driver.ReadLocked(static core => core.Outbox.GetOldestJobTimes()) : []);
+        new(instance.Group.IsOnline ? driver.ReadLocked(static core => core.Outbox.GetOldestJobTimes()) : [with(StringComparer.Ordinal)]);
 
     public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) =>
         new(instance.Group.IsOnline ? driver.ReadLocked(core => core.Outbox.Read(queue, maxRows)) : null);

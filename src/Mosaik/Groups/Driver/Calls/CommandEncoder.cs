@@ -91,10 +91,10 @@ internal static class CommandEncoder
     private static void MoveToBlock(Span<ReadOnlyMemory<byte>> commands, ArrayBufferWriter<byte> writer)
     {
         ReadOnlyMemory<byte> block = writer.WrittenSpan.ToArray();
-        foreach (ref var command in commands)
+        for (var i = 0; i < commands.Length; i++)
         {
-            command = block.Slice(1, command.Length); // skips the EntryKind byte
-            block = block[(1 + command.Length)..];
+            commands[i] = block.Slice(1, commands[i].Length); // skips the EntryKind byte
+            block = block[(1 + commands[i].Length)..];
         }
 
         writer.ResetWrittenCount();

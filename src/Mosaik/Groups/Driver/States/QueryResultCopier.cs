@@ -63,7 +63,7 @@ internal sealed class QueryResultCopier
         return copy;
     }
 
-    private object Enumerate(IEnumerable sequence, Type itemType, Type declaredType)
+    private Array Enumerate(IEnumerable sequence, Type itemType, Type declaredType)
     {
         if (!declaredType.IsAssignableFrom(itemType.MakeArrayType()))
         {

@@ -25,7 +25,8 @@ internal sealed class StateSchema
     private static readonly ConditionalWeakTable<JsonTypeInfo, StateSchema> Schemas = [];
 
     private readonly SortedSet<string> _storedPaths = new(StringComparer.Ordinal);
-    private readonly HashSet<string> _ignoredPaths = [], _intendedPaths = [], _pathsWithoutDefault = [];
+    private readonly HashSet<string> _ignoredPaths = [with(StringComparer.Ordinal)], _intendedPaths = [with(StringComparer.Ordinal)];
+    private readonly HashSet<string> _pathsWithoutDefault = [with(StringComparer.Ordinal)];
     private readonly SortedDictionary<string, string> _enumNumbers = new(StringComparer.Ordinal);
     private readonly Lazy<Layout?> _layout;
 

@@ -51,7 +51,7 @@ internal sealed partial class GroupOutbox : IOutboxStore
             : [];
 
     public ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken) =>
-        new(HasCurrentRows ? Read(static core => core.GetOldestJobTimes()) : []);
+        new(HasCurrentRows ? Read(static core => core.GetOldestJobTimes()) : [with(StringComparer.Ordinal)]);
 
     public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) => new(Read(core =>
         HasCurrentRows && core.Read(queue, maxRows) is { } page && (Status.IsLeader || _followerForwarding.ShouldForward(queue, page.Rows[0].Id, _group.Context.Now))

@@ -8,7 +8,7 @@ namespace Mosaik.Jobs.Protocol.Outbox;
 /// <param name="predict">Calls <see cref="QueueReplicaCore.Predict"/> on the current replica.</param>
 internal sealed class RowSelectorCore(IReadOnlyList<RowSummary> rows, Func<RowSummary, long, (int Reply, long Growth)> predict)
 {
-    private readonly HashSet<string?> _heldTypes = [], _heldIds = [], _heldKeys = [];
+    private readonly HashSet<string?> _heldTypes = [with(StringComparer.Ordinal)], _heldIds = [with(StringComparer.Ordinal)], _heldKeys = [with(StringComparer.Ordinal)];
     private int _next;
 
     /// <summary>Whether any row is in none of the batches so far.</summary>
@@ -17,7 +17,7 @@ internal sealed class RowSelectorCore(IReadOnlyList<RowSummary> rows, Func<RowSu
     /// <summary>Returns the cancellations and the earlier rows that they cancel. These need no space, so they overtake all other rows.</summary>
     public static List<RowSummary> FindCanceledRows(IEnumerable<RowSummary> rows)
     {
-        HashSet<string?> canceledIds = [];
+        HashSet<string?> canceledIds = [with(StringComparer.Ordinal)];
         List<RowSummary> canceledRows = [];
         foreach (var row in rows.Reverse())
         {

@@ -88,7 +88,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
         var changes = new List<ScheduleChange>();
         NextDueAt = CronSchedule.Never;
         OverdueCount = OverriddenCount = 0;
-        _startingNames ??= [.. _declarations.Keys, .. schedulesByName.Values.Where(IsOwnedByLocalApplication).Select(static owned => owned.Name)];
+        _startingNames ??= [with(StringComparer.Ordinal), .. _declarations.Keys, .. schedulesByName.Values.Where(IsOwnedByLocalApplication).Select(static owned => owned.Name)];
         foreach (var name in _timersByName.Keys.Where(name => !schedulesByName.ContainsKey(name) && !_declarations.ContainsKey(name)))
             _timersByName.Remove(name);
 

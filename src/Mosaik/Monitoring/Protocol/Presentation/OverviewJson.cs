@@ -21,13 +21,13 @@ internal static class OverviewJson
         return JsonSerializer.Serialize(isHealthOnly ? status with { Nodes = null, Streams = null, Functions = null, Groups = null, Collections = null } : status, Contract);
     }
 
-    public static JsonTypeInfo<StatusJson> CreateContract(IJsonTypeInfoResolver resolver, Func<double, double> round) => (JsonTypeInfo<StatusJson>)new JsonSerializerOptions
+    public static JsonTypeInfo<StatusJson> CreateContract(IJsonTypeInfoResolver resolver, Func<double, double> round) => new JsonSerializerOptions
     {
         TypeInfoResolver = resolver,
         PropertyNamingPolicy = JsonNamingPolicy.CamelCase,
         DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
         Converters = { new RoundingConverter(round) },
-    }.GetTypeInfo(typeof(StatusJson));
+    }.GetTypeInfo<StatusJson>();
 
     /// <summary>
     /// Returns the value of a group's <c>name</c> field. The value is "name: type" if the user has supplied the group's name, and otherwise
