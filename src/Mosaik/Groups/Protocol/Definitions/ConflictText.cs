@@ -76,7 +76,7 @@ internal static class ConflictText
     public static GroupSuspension CreateUnmergedSuspension(GroupId source) => new(
         SuspensionKind.DefinitionConflict,
         "the other replicas have converted it without this node, which has writes from the time without Replicas that they may lack",
-        $"save those writes with 'mosaik group export --data DIR {CommandAdvice.FormatArguments(source.ToString(), "FILE")}' and import what you need, "
+        $"save those writes with 'mosaik group export --data DIR {CommandAdvice.FormatArguments(source.ToString(null, null), "FILE")}' and import what you need, "
         + $"then delete the directory groups/{source} and restart this node. To leave the writes behind, set AllowEmptyStart");
 
     /// <summary>Describes the announced settings of a group. A null safety mode is Strict.</summary>
