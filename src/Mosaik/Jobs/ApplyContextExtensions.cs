@@ -12,7 +12,8 @@ public static class ApplyContextExtensions
     /// </summary>
     /// <remarks>
     /// The method serializes the payload immediately. It has no effect with a context that the application has created itself. Its
-    /// exceptions occur on all members, and stop the group unless <c>Apply</c> catches them.
+    /// exceptions occur on all members, and stop the group unless <c>Apply</c> catches them. So do those of <see cref="JobOptions"/>, which
+    /// accepts any <see cref="JobOptions.Key"/>, but restricts its other strings.
     /// </remarks>
     /// <param name="context">The context that <c>Apply</c> has received.</param>
     /// <param name="queue">The name of a queue in <see cref="IJobPublisher.WorkQueues"/>.</param>

@@ -1,3 +1,5 @@
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;
 
@@ -15,10 +17,14 @@ public sealed record JobOptions
     public string? Id { get; init => field = ValidateText(value, nameof(Id)); }
 
     /// <summary>
-    /// The ordering key, with up to 512 characters. Jobs with the same key run one at a time in each consumer group, in the order in which
-    /// they become due. If null (the default), the job may run concurrently with any other.
+    /// The ordering key. Jobs with the same key run one at a time in each consumer group, in the order in which they become due. If null (the
+    /// default), the job may run concurrently with any other. A key that is empty, above 512 characters or not valid Unicode is replaced by its hash.
     /// </summary>
-    public string? Key { get; init => field = ValidateText(value, nameof(Key)); }
+    public string? Key
+    {
+        get;
+        init => field = value is null || JobText.IsValid(value, JobLimits.MaxTextLength) ? value : Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(value.AsSpan())));
+    }
 
     /// <summary>The time from enqueuing until the job is due, up to ten years. A negative delay means zero. The default is zero.</summary>
     public TimeSpan Delay { get; init => field = ValidateDelay(value, nameof(Delay)); }

@@ -182,6 +182,28 @@ public sealed partial class GroupOutboxTests : IDisposable
     });
 
     [Fact]
+    public void Any_string_of_a_caller_is_an_ordering_key() => _world.Run(async () =>
+    {
+        string[] keys = ["", new string('x', 513), new string('x', 514), "\ud800"];
+        var (_, queue, book) = await JoinAsync(new() { Replicas = 1 }, () => new Publisher
+        {
+            OnApply = (command, context) => context.Enqueue("trades", command, new() { Key = keys[command[0] - '0'] }),
+        });
+        await book.ExecuteManyAsync(["0 first", "1 first", "2 first", "3 first", "0 second", "1 second", "2 second", "3 second"], new CallOptions());
+        _ = queue.ProcessAsync(
+            (job, _) =>
+            {
+                _handled.Add(job.Value);
+                return WaitAsync(5);
+            },
+            new WorkerOptions { Concurrency = 8 });
+        await WaitAsync(3);
+        Assert.Equal(["0 first", "1 first", "2 first", "3 first"], _handled.Order(StringComparer.Ordinal));
+        await WaitAsync(10);
+        Assert.Equal(8, _handled.Count);
+    });
+
+    [Fact]
     public void A_state_machine_that_declares_no_queue_fails_with_the_remedy() => _world.Run(async () =>
     {
         static CommandCounter Create() => new TypedCommandCounter { OnApply = static (command, context) => context.Enqueue("trades", command) };
