@@ -5,7 +5,6 @@ using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Ports;
 using Mosaik.Groups.Driver.Reporting;
-using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Postcard;
@@ -387,8 +386,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         if (reason == OfflineReason.NoLeader && _driver.Context.Migrator?.IsPending(Status.Core) == true)
             reason = OfflineReason.MigrationPending;
         var upgradeDetail = reason == OfflineReason.UpgradePending ? GetUpgradePendingError(commands)?.Detail : null; // a retry was held back
-        if (reason == OfflineReason.UpgradePending && _instance.Machine.Outbox is not null && Status.Core.ActiveLevel < OutboxHeader.Level)
-            upgradeDetail ??= "the state machine enqueues jobs, so the release of every member must implement IJobPublisher";
+        if (reason == OfflineReason.UpgradePending && Status.Core.ActiveLevel < _instance.Machine.Outbox?.Level)
+            upgradeDetail ??= "the state machine enqueues jobs, so the release of every member must implement IJobPublisher with the same WorkQueues";
         return new(Id, commands, outcome, reason, result.AssignedRange, upgradeDetail ?? MissingVoters);
     }
 

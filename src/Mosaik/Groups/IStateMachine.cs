@@ -10,7 +10,7 @@ namespace Mosaik.Groups;
 /// <para>
 /// Applying a command must be deterministic. It may depend only on the state, the command and the context properties
 /// that are equal on all nodes, and not on clocks, randomness, culture, hash table order or floating-point arithmetic.
-/// An exception stops the group on this node.
+/// That includes the jobs that it enqueues, which a later release must recreate when it replays the command. An exception stops the group on this node.
 /// </para>
 /// <para>
 /// The group calls <c>Apply</c> and <c>Query</c> from its event loop, never concurrently, and does no other work while

@@ -7,7 +7,7 @@ namespace Mosaik.Groups;
 public sealed partial class NetworkGroups
 {
     /// <summary>Joins the source. That must happen before the new group starts, which would otherwise report the source as a conflict.</summary>
-    private IMigrationSource? OpenMigrationSource(GroupKey key, object machine, IStateSync sync, GroupOptions options, bool hasOutbox)
+    private IMigrationSource? OpenMigrationSource(GroupKey key, object machine, IStateSync sync, GroupOptions options, IEnumerable<string>? outboxQueues)
     {
         if (options.Migration is not { } migration)
             return null;
@@ -22,7 +22,8 @@ public sealed partial class NetworkGroups
         {
             OptionCheck.Require(source.Driver.Context.RequiresQuorum, Property, NeedsQuorum);
             OptionCheck.Require(
-                hasOutbox || source.Driver.Context.Outbox is null, Property, $"carries over the waiting jobs, so {machine.GetType().Name} must implement IJobPublisher too");
+                source.Driver.Context.Outbox is not { } outbox || outboxQueues?.ToHashSet(StringComparer.Ordinal).IsSupersetOf(outbox.Queues) == true, Property,
+                $"carries over the waiting jobs, so {machine.GetType().Name} must implement IJobPublisher too, and keep all names in WorkQueues");
         }
         catch
         {

@@ -264,7 +264,7 @@ public sealed partial class NetworkGroups
         var definition = Define(format);
         Context.CheckMachineData?.Invoke(definition, options);
         adapter.Outbox = Context.CreateOutbox?.Invoke(machine, options);
-        var source = OpenMigrationSource(callerKey, machine, sync, options, hasOutbox: adapter.Outbox is not null);
+        var source = OpenMigrationSource(callerKey, machine, sync, options, adapter.Outbox?.Queues);
         try
         {
             // The format of existing data outranks the default, unless that data is the source of the migration.
@@ -497,7 +497,7 @@ public sealed partial class NetworkGroups
         var log = options.LogStore ?? new InMemoryLogStore();
         var storage = IsPersisted(options) ? Context.Storage : null;
         var isDurable = storage is not null && context.RequiresQuorum;
-        var requiredLevel = adapter.Outbox is null ? 1 : OutboxHeader.Level;
+        var requiredLevel = adapter.Outbox?.Level ?? 1;
         var baselineLevel = Context.Policy.SkipsBaselineLevels ? 1 : adapter.BaselineFeatureLevel;
         var settings = CreateRaftSettings(context, sync as LogReplaySync) with
         {

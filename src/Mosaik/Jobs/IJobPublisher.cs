@@ -5,9 +5,9 @@ namespace Mosaik.Jobs;
 /// until their work queues have them.
 /// </summary>
 /// <remarks>
-/// The group needs a quorum, and each member must open the queues before it joins. An existing state machine can add this interface in a
+/// The group needs a quorum, and each member must open the queues before it joins. A release can add this interface, or a queue, in a
 /// rolling update. The upgraded members' commands then fail with <see cref="Groups.OfflineReason.UpgradePending"/> until all members
-/// have it, and a release without it cannot join afterwards.
+/// have it, and a release without it cannot join afterwards. A queue therefore cannot be removed or renamed.
 /// </remarks>
 public interface IJobPublisher
 {

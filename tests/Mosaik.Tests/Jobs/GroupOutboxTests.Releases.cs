@@ -2,6 +2,7 @@ using Mosaik.Backups.Driver;
 using Mosaik.Backups.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol;
+using Mosaik.Jobs;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 
@@ -28,7 +29,7 @@ public sealed partial class GroupOutboxTests
         }
 
         Process(members[0].Queue);
-        await members[0].Book.Driver.Status.WaitAsync(static status => status.Core.ActiveLevel == OutboxHeader.Level, default);
+        await members[0].Book.Driver.Status.WaitAsync(static status => status.Core.ActiveLevel > OutboxHeader.BaseLevel, default);
         Assert.Equal(13, (await members[0].Book.ExecuteAsync("new", new CallOptions())).Reply);
         var rolledBack = await JoinAsync(new() { Replicas = 3 }, createOld);
         await WaitAsync(10);
@@ -36,23 +37,100 @@ public sealed partial class GroupOutboxTests
         Assert.False(rolledBack.Book.IsOnline);
     });
 
-    [Fact]
-    public void A_release_that_adds_a_queue_gives_it_the_jobs_of_its_own_commands_once() => _world.Run(async () =>
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_release_that_adds_a_queue_waits_for_all_members_and_loses_no_job(bool hasSnapshots) => _world.Run(async () =>
     {
-        var members = await StartAsync(3, static () => new Publisher());
-        await members[0].Book.ExecuteManyAsync(Numbers(0, 10), new CallOptions());
-        for (var i = 0; i < 3; i++)
-        {
-            await ReplaceAsync(members, i, static () => new Publisher { WorkQueues = ["trades", "audit"] });
-            await members[i].Book.ExecuteAsync($"{10 + i}", new CallOptions());
-        }
+        var members = await StartAsync(3, () => Publish(hasSnapshots, "trades"));
+        await members[0].Book.ExecuteAsync("old", new CallOptions());
+        await ReplaceAsync(members, 0, () => Publish(hasSnapshots, "trades", "audit"));
+        var error = await Record.ExceptionAsync(async () => await members[0].Book.ExecuteAsync("early", new CallOptions()));
+        await members[2].Book.ExecuteManyAsync(Numbers(0, 10), new CallOptions());
+        for (var i = 0; i < 3; i++) // the upgraded member is replaced too, so that its successor gets the state of the old release
+            await ReplaceAsync(members, i, () => Publish(hasSnapshots, "trades", "audit"));
+        await WaitAsync(1);
+        await members[0].Book.ExecuteAsync("new", new CallOptions());
 
         Process(members[0].Node.Jobs.WorkQueue<string>("audit"));
         await WaitAsync(15);
-        Assert.Equal(Numbers(10, 3), _handled);
+        Assert.Equal(error is null ? ["early", "new"] : ["new"], _handled);
+        var refusal = Assert.IsType<GroupOfflineException<string>>(error);
+        Assert.Equal((OfflineReason.UpgradePending, OfflineOutcome.NotSubmitted), (refusal.Reason, refusal.Outcome));
+        Assert.Contains("WorkQueues", refusal.Message, StringComparison.Ordinal);
         Process(members[0].Queue);
         await WaitAsync(2);
-        Assert.Equal(Numbers(0, 13), _handled[3..]);
+        Assert.Equal(["new", "old", .. Numbers(0, 10), "new"], _handled);
+    });
+
+    [Theory, InlineData(false, "trades"), InlineData(false, "trades renamed"), InlineData(true, "trades"), InlineData(true, "trades renamed")]
+    public void A_release_that_lacks_a_queue_cannot_join_and_does_not_harm_the_group(bool hasSnapshots, string queues) => _world.Run(async () =>
+    {
+        var members = await StartAsync(3, () => Publish(hasSnapshots, "trades", "audit"));
+        await members[0].Book.ExecuteManyAsync(Numbers(0, 10), new CallOptions());
+        await members[2].Node.DisposeAsync();
+        var book = (await JoinAsync(new() { Replicas = 3 }, () => Publish(hasSnapshots, queues.Split(' ')))).Book;
+        var error = await Assert.ThrowsAnyAsync<MosaikException>(async () => await book.ExecuteAsync("refused", new CallOptions()));
+        Assert.Contains("WorkQueues", $"{error} {book.Driver.Status.Describe()}", StringComparison.Ordinal);
+        Assert.False(book.IsOnline);
+        Assert.Equal(11, (await members[0].Book.ExecuteAsync("10", new CallOptions())).Reply);
+    });
+
+    [Theory, InlineData(0), InlineData(1)]
+    public void A_replay_publishes_nothing_for_finished_commands_if_Apply_now_enqueues_more(int oldJobCount) => _world.Run(async () =>
+    {
+        var (node, queue, book) = await OpenDirectoryAsync(command => Enumerable.Repeat(command, oldJobCount));
+        Process(queue);
+        await book.ExecuteManyAsync(Numbers(0, 10), new CallOptions());
+        await WaitAsync(3);
+        await node.DisposeAsync();
+        Assert.Equal(10 * oldJobCount, _handled.Count);
+        _handled.Clear();
+
+        (_, queue, book) = await OpenDirectoryAsync(static command => [$"before {command}", command]);
+        Process(queue);
+        await book.ExecuteAsync("10", new CallOptions());
+        await WaitAsync(3);
+        Assert.Equal(["before 10", "10"], _handled);
+    });
+
+    [Fact]
+    public void A_partly_forwarded_command_keeps_its_jobs_if_Apply_now_enqueues_more() => _world.Run(async () =>
+    {
+        var (node, queue, book) = await OpenDirectoryAsync(static _ => Numbers(0, 30), SmallQueue);
+        await book.ExecuteAsync("0", new CallOptions());
+        await WaitAsync(3);
+        Assert.InRange(queue.GetStatistics().ConsumerGroups.Sum(static group => group.Waiting), 1, 29);
+        await node.DisposeAsync();
+
+        Process((await OpenDirectoryAsync(static _ => ["first", .. Numbers(0, 30)])).Queue);
+        await WaitAsync(5);
+        Assert.Equal(Numbers(0, 30), _handled);
+    });
+
+    [Fact]
+    public void A_release_whose_Apply_would_drop_waiting_jobs_stops_until_the_outbox_has_drained() => _world.Run(async () =>
+    {
+        var (node, _, book) = await OpenDirectoryAsync(static command => [command], SmallQueue);
+        foreach (var command in Numbers(0, 30))
+        {
+            await book.ExecuteAsync(command, new CallOptions());
+            await WaitAsync(0.1);
+        }
+
+        await WaitAsync(2);
+        await node.DisposeAsync();
+        (node, _, book) = await OpenDirectoryAsync(static _ => [], SmallQueue);
+        await WaitAsync(5);
+        Assert.Contains("Run the previous release", book.Driver.Failure?.ToString(), StringComparison.Ordinal);
+        await node.DisposeAsync();
+
+        (node, var queue, _) = await OpenDirectoryAsync(static command => [command]);
+        Process(queue);
+        await WaitAsync(5);
+        Assert.Equal(Numbers(0, 30), _handled);
+        await node.DisposeAsync();
+        (_, _, book) = await OpenDirectoryAsync(static _ => []);
+        await WaitAsync(5);
+        Assert.Equal(31, (await book.ExecuteAsync("30", new CallOptions())).Reply);
     });
 
     [Theory, InlineData(false), InlineData(true)]
@@ -66,6 +144,8 @@ public sealed partial class GroupOutboxTests
         var signature = UniqueId.From("counter v2");
         var error = Assert.Throws<MosaikConfigurationException>(() => members[0].Node.Groups.Join(Key, new TypedCommandCounter { Signature = signature }, options));
         Assert.Contains("must implement IJobPublisher too", error.Message, StringComparison.Ordinal);
+        error = Assert.Throws<MosaikConfigurationException>(() => members[0].Node.Groups.Join(Key, new TypedPublisher { Signature = signature, WorkQueues = [] }, options));
+        Assert.Contains("keep all names in WorkQueues", error.Message, StringComparison.Ordinal);
         for (var i = 0; i < 3; i++)
         {
             await members[i].Node.DisposeAsync();
@@ -128,6 +208,15 @@ public sealed partial class GroupOutboxTests
         await WaitAsync(20);
         Assert.Equal(Numbers(10, 51), _handled);
     });
+
+    private static Publisher Publish(bool hasSnapshots, params string[] queues) =>
+        hasSnapshots ? new TypedPublisher { WorkQueues = queues } : new Publisher { WorkQueues = queues };
+
+    // This state machine has no snapshots, so each start replays the whole log.
+    private Task<Member> OpenDirectoryAsync(Func<string, IEnumerable<string>> getJobs, WorkQueueOptions? queue = null) => JoinAsync(
+        new() { Replicas = 1, DataDirectory = _folder.FullName },
+        () => new Publisher { OnApply = (command, context) => getJobs(command).ToList().ForEach(job => context.Enqueue("trades", job, new() { Key = "all" })) },
+        queue);
 
     private async Task ReplaceAsync(Member[] members, int slot, Func<CommandCounter> create)
     {

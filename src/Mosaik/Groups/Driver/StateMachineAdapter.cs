@@ -57,8 +57,8 @@ internal partial class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMac
 
     /// <summary>The highest feature level (version of the command set) that the state machine supports.</summary>
     /// <remarks>An application's group supports the level that allows sealing, so that a later release can migrate it.</remarks>
-    public int MaxFeatureLevel => Outbox is not null ? OutboxHeader.Level
-        : (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? (_builtIn is null && Machine is not NoOp ? ConfigEntry.SealLevel : 1);
+    public int MaxFeatureLevel => Outbox?.Level
+        ?? (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? (_builtIn is null && Machine is not NoOp ? ConfigEntry.SealLevel : 1);
 
     /// <inheritdoc cref="IFeatureLevels{TCommand}.BaselineFeatureLevel"/>
     public int BaselineFeatureLevel => (Machine as IFeatureLevels<TCommand>)?.BaselineFeatureLevel ?? 1;
@@ -293,7 +293,7 @@ internal partial class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMac
         return TryStripHeaders(ref entry, out id) && CommandCodec.TryDecode(entry, out command);
     }
 
-    public int GetRequiredLevel(ReadOnlySpan<byte> command) => ReadOutboxHeader(command).IsPresent ? OutboxHeader.Level
+    public int GetRequiredLevel(ReadOnlySpan<byte> command) => ReadOutboxHeader(command) is { IsPresent: true } header ? header.RequiredLevel
         : Machine is IFeatureLevels<TCommand> levels && TryStripHeaders(ref command, out _) ? levels.GetFeatureLevel(command, CommandCodec) : 1;
 
     public ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) =>
@@ -376,7 +376,7 @@ internal partial class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMac
             // Decode the command here too, because an entry that cannot be decoded would stop the group on every member.
             var entry = command;
             return TryStripHeaders(ref command, out _) && Machine.IsWellFormed(command) && (AppliesInPlace || CommandCodec.TryDecode(command, out _))
-                && !WouldStopMember(entry);
+                && !WouldStopMember(entry) && Outbox?.FindUndeclaredQueue(ReadOutboxHeader(entry)) is null;
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {

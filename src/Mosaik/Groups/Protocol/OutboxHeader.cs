@@ -8,8 +8,8 @@ namespace Mosaik.Groups.Protocol;
 /// </summary>
 internal readonly ref struct OutboxHeader
 {
-    /// <summary>The feature level of these commands. Only a member whose state machine has an outbox supports it.</summary>
-    public const int Level = 3;
+    /// <summary>The feature level of an outbox without queues. Each queue adds one, so a command waits until all members can create its jobs.</summary>
+    public const int BaseLevel = 3;
 
     public const int MaxQueues = 16;
 
@@ -46,6 +46,8 @@ internal readonly ref struct OutboxHeader
     public static ReadOnlySpan<byte> Marker => [0xff, 0xfe, (byte)'o', (byte)'u', (byte)'t', (byte)'b', (byte)'o', (byte)'x'];
 
     public static ReadOnlySpan<byte> AcknowledgementPrefix => (byte[])[.. Marker, AcknowledgementKind];
+
+    public int RequiredLevel => IsPresent ? BaseLevel + Queues.Count((byte)'\n') : 1;
 
     /// <summary>Finds the header in a command of a group whose options, and therefore whose other headers, are unknown.</summary>
     public static OutboxHeader Find(ReadOnlySpan<byte> entry) => new(entry[Math.Max(0, entry.IndexOf(Marker))..]);

@@ -127,7 +127,7 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
     private static async Task<OutboxLedger> ReadMachineLedgerAsync(OutboxLedger ledger, BackupReader store, RestorePoint point, CancellationToken stopToken)
     {
         var (level, index) = (point.Snapshot?.Manifest.FeatureLevel ?? 1, point.Snapshot?.Name.Index ?? 0);
-        if (level < OutboxHeader.Level && point.Snapshot is var (name, manifest)) // skips a snapshot that consists of the log before the outbox
+        if (level < OutboxHeader.BaseLevel && point.Snapshot is var (name, manifest)) // skips a snapshot that consists of the log before the outbox
             point = point with { Snapshot = (name, manifest with { ContainsLogEntries = false }) };
         else if (point.Snapshot is (_, { ContainsLogEntries: true }))
             (level, index) = (1, 0);
@@ -139,7 +139,7 @@ internal sealed class QueueRestore(GroupBackup group, BackupReader reader, Queue
             {
                 index++;
                 level = Math.Max(level, ConfigEntry.ReadFeatureLevel(entry.Bytes.Span));
-                if (level >= OutboxHeader.Level && entry.Bytes.Span is [(byte)EntryKind.Command, .. var command])
+                if (level >= OutboxHeader.BaseLevel && entry.Bytes.Span is [(byte)EntryKind.Command, .. var command])
                     ledger.ApplyFromMachine(command, index);
             }
         }

@@ -86,7 +86,7 @@ internal sealed class OutboxLedger(string address, long since)
         var header = OutboxHeader.Find(command);
         if (header is { IsPresent: true, IsAcknowledgement: false })
             _commandIds.Add(CommandOutbox.GetCommandId(header.Nonce, index));
-        if (!header.IsAcknowledgement || ForwardedRows.Decode(header.Payload) is not var (ack, time, rows))
+        if (!header.IsAcknowledgement || ForwardedRows.Decode(header.Payload) is not var (ack, time, rows, _))
             return;
         _writeTimes.Add(time); // the application's commands may have no time
         if (time >= since && ack.Queue == address)

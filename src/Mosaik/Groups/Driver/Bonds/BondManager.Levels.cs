@@ -37,7 +37,7 @@ internal sealed partial class BondManager
             var suspension = new GroupSuspension(
                 SuspensionKind.DefinitionConflict,
                 $"its members have activated feature level {remote.ActiveLevel}, and this release supports only level {local.MaxLevel}",
-                "run the newer release on this node");
+                _context.Outbox is null ? "run the newer release on this node" : "run a release that has all queues of the other members in WorkQueues");
             if (suspension != _featureLevelSuspension)
                 GroupsLog.LevelUnsupported(_context.Logger, _context.GroupId, suspension.Reason);
             _featureLevelSuspension = suspension;

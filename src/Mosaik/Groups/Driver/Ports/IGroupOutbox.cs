@@ -11,6 +11,12 @@ internal interface IGroupOutbox : IJobSink
     /// <summary>The estimated heap size of the waiting jobs. Thread-safe.</summary>
     long Bytes { get; }
 
+    /// <summary>The names of the declared work queues. Thread-safe.</summary>
+    IReadOnlyCollection<string> Queues { get; }
+
+    /// <summary>The feature level of this member's commands. Thread-safe.</summary>
+    int Level => OutboxHeader.BaseLevel + Queues.Count;
+
     /// <summary>Starts to forward jobs, until the group stops. Called once, before the loop starts.</summary>
     void Start(GroupDriver group);
 
@@ -19,6 +25,9 @@ internal interface IGroupOutbox : IJobSink
 
     /// <summary>Returns the error for new commands if waiting jobs have used up a quota, and otherwise null. Thread-safe.</summary>
     QuotaExceededException? CheckQuota(long commandBytes);
+
+    /// <summary>Returns a queue of the header that this member has not declared, or null.</summary>
+    string? FindUndeclaredQueue(in OutboxHeader header);
 
     /// <summary>Announces the command to which the jobs until <see cref="EndCommand"/> belong.</summary>
     void BeginCommand(in OutboxHeader header, ulong index);

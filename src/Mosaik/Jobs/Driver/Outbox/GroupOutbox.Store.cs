@@ -42,21 +42,32 @@ internal sealed partial class GroupOutbox : IOutboxStore
     public bool IsAddressedTo(string address, JobDriver queue) => address == queue.Name;
 
     public string ExplainUnknownAddress(string address, IEnumerable<JobDriver> queues) =>
-        "The queue is not open on this node. Keep it open for as long as the group, and list it in the state machine's WorkQueues.";
+        "The queue is not open on this node. Keep it open for as long as the group.";
 
     // A queue must not wait for an offline group that has no job for it.
     public IEnumerable<string> GetAddresses(JobDriver queue) =>
-        _queues.ContainsKey(queue.Name) && Status.Core is { ActiveLevel: >= OutboxHeader.Level, IsSealed: false } && (Status.IsOnline || !GetRows(queue.Name).IsEmpty)
+        _queues.ContainsKey(queue.Name) && Status.Core is { ActiveLevel: >= OutboxHeader.BaseLevel, IsSealed: false } && (Status.IsOnline || !GetRows(queue.Name).IsEmpty)
             ? [queue.Name]
             : [];
 
-    public ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken) =>
-        new(HasCurrentRows ? Read(static core => core.GetOldestJobTimes()) : [with(StringComparer.Ordinal)]);
+    public async ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken)
+    {
+        if (!await HasCurrentRowsAsync(cancellationToken).ConfigureAwait(false))
+            return [with(StringComparer.Ordinal)];
 
-    public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) => new(Read(core =>
-        HasCurrentRows && core.Read(queue, maxRows) is { } page && (Status.IsLeader || _followerForwarding.ShouldForward(queue, page.Rows[0].Id, _group.Context.Now))
-            ? page
-            : null));
+        // An empty acknowledgement records the backlog if the queue is full or the commands have no jobs. The next poll repeats a lost one.
+        foreach (var queue in Status.IsLeader ? Read(static core => core.UnrecordedQueues) : [])
+        {
+            if (Read(core => core.Find(queue)) is var (cursor, _))
+                _group.CallQueue.Add(CreateCall(new OutboxAck(queue, cursor, [], cursor.Token, FollowsCursor: true), []));
+        }
+
+        return Read(static core => core.GetOldestJobTimes());
+    }
+
+    public async ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) =>
+        !await HasCurrentRowsAsync(cancellationToken).ConfigureAwait(false) ? null : Read(core =>
+            core.Read(queue, maxRows) is { } page && (Status.IsLeader || _followerForwarding.ShouldForward(queue, page.Rows[0].Id, _group.Context.Now)) ? page : null);
 
     public ValueTask<OutboxPage?> ReadAsync(string queue, HashSet<UInt128> ids, CancellationToken cancellationToken) => new(Select(queue, ids));
 
@@ -77,10 +88,18 @@ internal sealed partial class GroupOutbox : IOutboxStore
             if (await call.Result.WaitAsync(deadline.Token).ConfigureAwait(false) is not { Outcome: QueryOutcome.Answered, Position: var index })
                 throw CreateOfflineError(new(OfflineOutcome.NotSubmitted, OfflineReason.NoLeader));
             await _group.Status.WaitAsync(status => status.Committed.Index >= index, deadline.Token).ConfigureAwait(false);
+            if (!_hasCheckedReplay)
+                await _group.Loop.RunAsync(CheckReplay).ConfigureAwait(false); // an exception on the loop stops the group on this node
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
         {
             throw CreateOfflineError(new(OfflineOutcome.NotSubmitted, OfflineReason.QueryTimeout));
+        }
+
+        void CheckReplay()
+        {
+            ThrowIfReplayLacksJobs();
+            _hasCheckedReplay = true;
         }
     }
 
@@ -94,10 +113,7 @@ internal sealed partial class GroupOutbox : IOutboxStore
             rows = FindRows();
         }
 
-        var queue = _services.GetInstances<QueueInstance>().Find(open => IsAddressedTo(ack.Queue, open.Driver))?.Driver;
-        var time = queue?.QuorumUnixTimeMs ?? _group.Context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
-        var entry = CommandEncoder.EncodeAcknowledgement(new ForwardedRows(ack, time, rows).Encode(), _group.Options);
-        var call = new CommandCall([entry], entry.Length, SubmitMode.WaitForCommit, _group.Context.Scheduler);
+        var call = CreateCall(ack, rows);
         call.EnableRetries(Retry, _group.Context.Now, deduplicatedCall: null, historyEnd.Token);
         historyEnd.Token.ThrowIfCancellationRequested();
         _group.CallQueue.Add(call);
@@ -105,11 +121,28 @@ internal sealed partial class GroupOutbox : IOutboxStore
             throw CreateOfflineError(failure);
         if (!Read(core => core.WasRestoreDetected(ack)))
             return false;
-        queue?.ReportRestoreMismatch($"the queue and {Name} disagree about the last forwarded jobs");
+        FindOpenQueue(ack.Queue)?.ReportRestoreMismatch($"the queue and {Name} disagree about the last forwarded jobs");
         return true;
 
         OutboxRow[] FindRows() => Select(ack.Queue, [.. ack.Ids])?.Rows ?? [];
     }
+
+    // A member is online before it has replayed its log, whose later acknowledgements may still correct the rows.
+    private async ValueTask<bool> HasCurrentRowsAsync(CancellationToken cancellationToken)
+    {
+        if (HasCurrentRows && !_hasCheckedReplay)
+            await CatchUpAsync(Retry.Timeout, cancellationToken).ConfigureAwait(false);
+        return HasCurrentRows && _hasCheckedReplay;
+    }
+
+    private CommandCall CreateCall(OutboxAck ack, OutboxRow[] rows)
+    {
+        var time = FindOpenQueue(ack.Queue)?.QuorumUnixTimeMs ?? _group.Context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
+        var entry = CommandEncoder.EncodeAcknowledgement(new ForwardedRows(ack, time, rows, Read(core => core.GetBacklog(ack.Queue, rows))).Encode(), _group.Options);
+        return new([entry], entry.Length, SubmitMode.WaitForCommit, _group.Context.Scheduler);
+    }
+
+    private JobDriver? FindOpenQueue(string name) => _services.GetInstances<QueueInstance>().Find(open => IsAddressedTo(name, open.Driver))?.Driver;
 
     private OutboxPage? Select(string queue, HashSet<UInt128> ids) => OutboxRows.Select(queue, Read(core => core.Find(queue)), ids);
 

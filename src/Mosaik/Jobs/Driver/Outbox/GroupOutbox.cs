@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
+using System.Text;
 using Microsoft.Extensions.Logging;
 using Mosaik.Diagnostics;
 using Mosaik.Groups;
@@ -27,22 +28,27 @@ internal sealed partial class GroupOutbox : IGroupOutbox
     private readonly ServiceRegistry _services;
     private readonly Dictionary<string, QueueInstance> _queues;
     private readonly string _queueNames;
+    private readonly byte[] _queueBytes;
     private readonly OutboxForwarder _forwarder;
     private CommandOutbox _core = new();
     private GroupDriver _group = null!; // set by Start, before the group's loop runs
     private CancellationTokenSource _historyDiscarded = new();
     private (string? Parent, string? State)? _commandTrace; // null unless a command is being applied
     private ulong _nonce;
+    private volatile bool _hasCheckedReplay;
 
     private GroupOutbox(ServiceRegistry services, Dictionary<string, QueueInstance> queues, ILogger logger)
     {
         (_services, _queues) = (services, queues);
         _queueNames = string.Concat(queues.Keys.Order(StringComparer.Ordinal).Select(static name => name + '\n'));
+        _queueBytes = Encoding.UTF8.GetBytes(_queueNames);
         _nonce = services.Groups.Context.Random.NextUInt64();
         _forwarder = new OutboxForwarder(this, services, logger);
     }
 
     public long Bytes => Read(static core => core.HeapBytes);
+
+    public IReadOnlyCollection<string> Queues => _queues.Keys;
 
     /// <summary>Returns the outbox for a state machine that is about to join a group, or null if it publishes no jobs.</summary>
     /// <exception cref="MosaikConfigurationException">The group has no quorum, or this node has no replica of a queue.</exception>
@@ -89,14 +95,25 @@ internal sealed partial class GroupOutbox : IGroupOutbox
             + _group.Quota.ReportQuotaExceeded(commandBytes).Message);
     }
 
+    public string? FindUndeclaredQueue(in OutboxHeader header) =>
+        header.Queues.SequenceEqual(_queueBytes) ? null : FindUndeclaredQueue(CommandOutbox.ParseQueues(header.Queues));
+
     public void BeginCommand(in OutboxHeader header, ulong index)
     {
+        ThrowIfUndeclared(FindUndeclaredQueue(header));
         _commandTrace = (JobBody.ToStringOrNull(header.TraceParent), JobBody.ToStringOrNull(header.TraceState));
         lock (_lock)
             _core.BeginCommand(header, index);
     }
 
-    public void EndCommand() => _commandTrace = null;
+    public void EndCommand()
+    {
+        _commandTrace = null;
+        lock (_lock)
+            _core.EndCommand();
+        if (_core.NewRows.Count > 0 && Status.IsLeader)
+            _core.NewRows.ForEach(row => _forwarder.OnCommitted(row.Queue));
+    }
 
     public void Enqueue(string queue, object? value, object? options)
     {
@@ -106,15 +123,7 @@ internal sealed partial class GroupOutbox : IGroupOutbox
             throw new InvalidOperationException($"The state machine has not declared the work queue \"{queue}\". List the name in WorkQueues.");
         var jobOptions = OutboxOrigin.AddHeader((JobOptions?)options, _group.Context.Definition.IdWithoutSafety);
         var job = target.EncodeJob!(value, jobOptions, traceParent, traceState); // Create has checked that the queue has a payload type
-        var time = target.Driver.QuorumUnixTimeMs;
-        lock (_lock)
-        {
-            if (!_core.TryAdd(queue, job, time))
-                return;
-        }
-
-        if (Status.IsLeader)
-            _forwarder.OnCommitted(queue);
+        _core.Add(queue, job, target.Driver.QuorumUnixTimeMs); // no other thread reads the current command's rows
     }
 
     public bool IsValidAcknowledgement(ReadOnlySpan<byte> payload) => ForwardedRows.Decode(payload) is not null;
@@ -123,14 +132,19 @@ internal sealed partial class GroupOutbox : IGroupOutbox
     {
         var command = ForwardedRows.Decode(payload) ?? throw new MosaikDecodeException("a committed acknowledgement of the outbox is malformed", 0);
         lock (_lock)
-            _core.Acknowledge(command.Ack);
+            _core.Acknowledge(command);
     }
 
-    public IEnumerable<ReadOnlyMemory<byte>> Save() => Read(static core => core.SavePrefix());
+    public IEnumerable<ReadOnlyMemory<byte>> Save()
+    {
+        ThrowIfReplayLacksJobs(); // the snapshot would replace the commands from which the previous release can recreate the jobs
+        return Read(static core => core.SavePrefix());
+    }
 
     public void Load(Queue<ReadOnlyMemory<byte>> chunks)
     {
         var core = CommandOutbox.LoadPrefix(chunks);
+        ThrowIfUndeclared(FindUndeclaredQueue(core.Queues));
         lock (_lock)
             _core = core;
     }
@@ -138,6 +152,24 @@ internal sealed partial class GroupOutbox : IGroupOutbox
     public void Reset()
     {
         Load([]);
+        _hasCheckedReplay = false;
         Interlocked.Exchange(ref _historyDiscarded, new()).Cancel();
+    }
+
+    // The feature level counts the queues, so it does not reveal a release that has replaced a name.
+    private static void ThrowIfUndeclared(string? queue)
+    {
+        if (queue is not null)
+            throw new InvalidOperationException($"The group publishes to the work queue \"{SettingText.Visible(queue)}\". Keep that name in WorkQueues.");
+    }
+
+    private string? FindUndeclaredQueue(IEnumerable<string> queues) => queues.FirstOrDefault(queue => !_queues.ContainsKey(queue));
+
+    // Only a starting member stops. Otherwise one member whose release creates more jobs could stop all others.
+    private void ThrowIfReplayLacksJobs()
+    {
+        if (!_hasCheckedReplay && _core.IncompleteQueue is { } queue)
+            throw new InvalidOperationException($"Jobs are waiting for the work queue \"{queue}\", but this release's Apply does not enqueue them when it replays "
+                + "their commands. Run the previous release until its outbox has drained, or keep the jobs of existing commands unchanged.");
     }
 }

@@ -138,7 +138,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     private string ReportFailure(Exception error, string? lastFailure, CancellationToken stopToken)
     {
         var failure = $"The last attempt failed with {error.GetType().Name.Split('`')[0]}; log event 9150 has the details.";
-        if (failure != lastFailure && !stopToken.IsCancellationRequested)
+        if (failure != lastFailure && error is not GroupTerminatedException && !stopToken.IsCancellationRequested)
             JobsLog.ForwardingFailed(logger, error, store.Name);
         return failure;
     }

@@ -33,6 +33,8 @@ internal abstract class OutboxRows
 
     public bool HasQueues => _queues.Count > 0;
 
+    public IEnumerable<string> Queues => _queues.Keys;
+
     /// <summary>Returns the rows with the given ids from a result of <see cref="Find"/>. That result is immutable, so the search needs no lock.</summary>
     public static OutboxPage? Select(string queue, (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)? state, HashSet<UInt128> ids) =>
         state is var (cursor, rows) && rows.Where(row => ids.Contains(row.Id)).Take(ids.Count).ToArray() is [_, ..] selectedRows
@@ -79,6 +81,13 @@ internal abstract class OutboxRows
     {
         _queues[queue] = _queues.TryGetValue(queue, out var state) ? (state.Cursor, state.Rows.AddRange(rows)) : (initialCursor, [.. rows]);
         HeapBytes += rows.Sum(EstimateHeapBytes);
+    }
+
+    protected void ReplaceOldest(string queue, int count, OutboxRow[] rows)
+    {
+        var (cursor, oldRows) = _queues[queue];
+        _queues[queue] = (cursor, oldRows.RemoveRange(0, count).InsertRange(0, rows));
+        HeapBytes += rows.Sum(EstimateHeapBytes) - oldRows.Take(count).Sum(EstimateHeapBytes);
     }
 
     private static long EstimateHeapBytes(OutboxRow row) => RowOverhead + row.Job.Length;
