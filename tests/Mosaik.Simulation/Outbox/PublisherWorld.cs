@@ -11,8 +11,8 @@ using Mosaik.Storage.Driver;
 namespace Mosaik.Simulation.Outbox;
 
 /// <summary>
-/// One run: a state machine enqueues jobs while its reader is absent and faults occur. The reader then drains the queue, and must get exactly
-/// the jobs of the state machine's new commands, in log order for each key.
+/// One run: a state machine enqueues jobs while faults occur, and its readers either run or are absent. The readers then drain the queues, and
+/// must have got exactly the jobs of the state machine's new commands, in log order for each key.
 /// </summary>
 internal sealed class PublisherWorld : NodeWorld
 {
@@ -27,6 +27,10 @@ internal sealed class PublisherWorld : NodeWorld
     private readonly int _queueBytes;
     private readonly List<PublisherPod> _pods = [];
     private readonly List<string> _steps = [];
+    private readonly List<(string Queue, long Number, int Value)> _runs = [];
+    private readonly List<Task> _readers = [];
+    private string[] _queues = ["trades"]; // those of the current release
+    private CancellationToken? _readerStop; // null while the readers are absent
     private int _starts, _lastCommand, _checkedCommands;
     private bool _hasLoad;
 
@@ -64,9 +68,17 @@ internal sealed class PublisherWorld : NodeWorld
         for (var round = 0; round < 2; round++)
         {
             await ExpectBackedUpAsync(); // a restore repeats the jobs that were completed after its point, which is not the subject here
-            var fault = _random.Pick<Func<Task>>(CrashAsync, PartitionAsync, RollAsync, LoseEverythingAsync, RollBackAsync);
+            var fault = _random.Pick<Func<Task>>(CrashAsync, PartitionAsync, RollAsync, AddQueueAsync, LoseEverythingAsync, RollBackAsync);
             _steps.Add(fault.Method.Name[..^"Async".Length]);
             Record(0, _steps[^1]);
+            using var stop = new CancellationTokenSource();
+            if (fault != LoseEverythingAsync && fault != RollBackAsync && _random.OneIn(2)) // a restore discards commands whose jobs may have run
+            {
+                _steps.Add("Reading");
+                _readerStop = stop.Token;
+                _pods.ForEach(StartReaders);
+            }
+
             _hasLoad = true;
             var clients = Task.WhenAll(Spawn("a client", WriteAsync), Spawn("a client", WriteAsync));
             await PassAsync(1.2 + _random.NextDouble());
@@ -74,7 +86,7 @@ internal sealed class PublisherWorld : NodeWorld
             _hasLoad = false;
             await ExpectAsync(clients, 120, "calls complete", "the clients' calls return");
             await ExpectHealthyAsync();
-            await DrainAndCheckAsync();
+            await DrainAndCheckAsync(stop);
         }
     }
 
@@ -100,7 +112,8 @@ internal sealed class PublisherWorld : NodeWorld
                 continue;
             try
             {
-                await _random.Pick(_pods).Book.ExecuteAsync(++_lastCommand, new CallOptions());
+                var pod = _random.Pick(_pods);
+                await pod.Book.ExecuteAsync(pod.CreateCommand(++_lastCommand), new CallOptions());
             }
             catch (MosaikException error)
             {
@@ -109,26 +122,46 @@ internal sealed class PublisherWorld : NodeWorld
         }
     }
 
-    private async Task DrainAndCheckAsync()
+    private void StartReaders(PublisherPod pod)
     {
-        // These commands follow every call that has timed out.
-        foreach (var pod in _pods)
-            await pod.Book.ExecuteAsync(++_lastCommand, new CallOptions());
-        List<(long Number, int Value)> runs = [];
-        using var stop = new CancellationTokenSource();
-        var reader = _random.Pick(_pods).Queue.ProcessAsync((job, _) =>
+        foreach (var queue in _readerStop is null ? [] : pod.Queues)
         {
-            runs.Add((job.Number, job.Value));
-            return Task.CompletedTask;
-        }, new WorkerOptions { ConsumerGroup = "clearing", Concurrency = 4 }, stop.Token);
+            _readers.Add(queue.ProcessAsync((job, _) =>
+            {
+                _runs.Add((queue.Name, job.Number, job.Value));
+                return Task.CompletedTask;
+            }, new WorkerOptions { ConsumerGroup = "clearing", Concurrency = 4 }, _readerStop.GetValueOrDefault()));
+        }
+    }
+
+    private async Task DrainAndCheckAsync(CancellationTokenSource stop)
+    {
+        // These commands follow every call that has timed out. The new release's level is activated shortly after a rollout.
+        await EventuallyAsync(() => _pods.TrueForAll(static pod => pod.AcceptsCommands), Recovers, "all pods accept commands");
+        foreach (var pod in _pods)
+            await pod.Book.ExecuteAsync(pod.CreateCommand(++_lastCommand), new CallOptions());
+        _readerStop = stop.Token;
+        StartReaders(_random.Pick(_pods));
         await EventuallyAsync(() => _pods.TrueForAll(static pod => pod.IsDrained), "the outbox drains", "all jobs are completed");
         stop.Cancel();
-        await reader.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await Task.WhenAll(_readers).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
 
-        // A handler runs at least once, but each of its runs for one job has the same number.
         var commands = (await _pods[0].Book.QueryAsync(default, Consistency.Strong, new CallOptions())).Result;
-        int[] expected = [.. commands.Skip(_checkedCommands).SelectMany(PublisherPod.GetJobs)], jobs = [.. runs.Distinct().Select(static run => run.Value)];
+        foreach (var (slot, queue) in _queues.Index())
+        {
+            // A handler runs at least once, but each of its runs for one job has the same number.
+            int[] jobs = [.. _runs.Where(run => run.Queue == queue).Distinct().Select(static run => run.Value)];
+            Check([.. commands.Skip(_checkedCommands).Where(command => PublisherPod.CountQueues(command) > slot).SelectMany(PublisherPod.GetJobs)], jobs);
+        }
+
         _checkedCommands = commands.Length;
+        _readerStop = null;
+        _readers.Clear();
+        _runs.Clear();
+    }
+
+    private void Check(int[] expected, int[] jobs)
+    {
         Record(0, "has checked", jobs.Length);
         RequireNone(expected.Except(jobs), "a committed job is enqueued");
         RequireNone(jobs.Except(expected), "only the jobs of new committed commands are enqueued");
@@ -173,6 +206,26 @@ internal sealed class PublisherWorld : NodeWorld
         }
     }
 
+    // The new queue has no quorum before the second pod is replaced. The first pod may lose its disk until then.
+    private async Task AddQueueAsync()
+    {
+        Faults.Count(FaultKind.RollingUpdate);
+        _queues = [.. _queues, $"audit{_queues.Length}"];
+        await ReplaceAsync(_pods[0], keepsDisk: true);
+        if (_random.OneIn(2))
+            await ReplaceAsync(_pods[^1], keepsDisk: false);
+        while (_pods[0].Queues.Length < _queues.Length)
+            await ReplaceAsync(_pods[0], keepsDisk: true);
+
+        async Task ReplaceAsync(PublisherPod old, bool keepsDisk)
+        {
+            await StopAsync([old], crashes: false);
+            await StartPodAsync(keepsDisk ? old.Disk : null);
+            await EventuallyAsync(() => _pods.TrueForAll(pod => pod.HasJoined(_queues.Length - 1)), Recovers, "the new pod has joined");
+            await PassAsync(_random.NextDouble());
+        }
+    }
+
     // The backup of the state machine or of the queue ends earlier than the other.
     private async Task LoseEverythingAsync()
     {
@@ -214,7 +267,8 @@ internal sealed class PublisherWorld : NodeWorld
             Disk = disk?.Mount(isEmpty: false, Time) ?? new DiskOverrides(),
             AdjustBackup = settings => settings with { Limits = _limits, StoreFactory = _ => _store },
         }, []);
-        _pods.Add(PublisherPod.Open(node, address, disk, _queueBytes, _groupOptions));
+        _pods.Add(PublisherPod.Open(node, address, disk, _queues, _queueBytes, _groupOptions));
+        StartReaders(_pods[^1]);
     }
 
     private Task StopAsync(List<PublisherPod> pods, bool crashes)
@@ -237,7 +291,7 @@ internal sealed class PublisherWorld : NodeWorld
 
         public int Plan => 1;
 
-        public string Summary => "a state machine on 3 complete nodes enqueues jobs for an absent reader; crashes, partitions, rolling updates and restores";
+        public string Summary => "a state machine on 3 complete nodes enqueues jobs, with and without readers; crashes, partitions, new releases and restores";
 
         public int SeedsAmongAll(int seeds) => (seeds + 49) / 50;
 
