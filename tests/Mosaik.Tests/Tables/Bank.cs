@@ -1,6 +1,5 @@
 using Mosaik.Collections;
 using Mosaik.Testing;
-using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Tables;
 
@@ -8,20 +7,17 @@ namespace Mosaik.Tests.Tables;
 public enum TransactionApi { Database, DatabaseTable, StandaloneTable }
 
 /// <summary>A table of mutable accounts on one node, whose transactions look the same through both transaction classes.</summary>
-internal sealed record Bank(Bank.Store Database, Table<int, Bank.Account> Accounts, TransactionApi Api, ListLogger Logs)
+internal sealed record Bank(Bank.Store Database, Table<int, Bank.Account> Accounts, TransactionApi Api)
 {
-    public IEnumerable<string> Warnings => Logs.Lines.Where(static line => line.Id == 5830).Select(static line => line.Text);
-
     public string Balances => string.Join(' ', Accounts.Select(static row => $"{row.Key}={row.Value.Balance}"));
 
     /// <summary>Opens the table with the accounts 1 and 2, which have a balance of 100 each.</summary>
     public static async Task<Bank> OpenAsync(SimulatedWorld world, TransactionApi api)
     {
-        var logs = new ListLogger();
-        var node = await world.StartAsync("bank", new NetworkOptions { Replicas = 1, LoggerFactory = logs });
+        var node = await world.StartAsync("bank", new NetworkOptions { Replicas = 1 });
         var store = node.Collections.Database("main", static schema => new Store(schema));
         await store.When.Online();
-        var bank = new Bank(store, api == TransactionApi.StandaloneTable ? node.Collections.Table<int, Account>("other") : store.Accounts, api, logs);
+        var bank = new Bank(store, api == TransactionApi.StandaloneTable ? node.Collections.Table<int, Account>("other") : store.Accounts, api);
         await bank.ResetAsync();
         return bank;
     }

@@ -1,10 +1,12 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using Mosaik.Collections;
 using Mosaik.Testing;
 using Account = Mosaik.Tests.Tables.Bank.Account;
 
 namespace Mosaik.Tests.Tables;
 
-/// <summary>The mistakes for which a transaction fails or warns, and the correct programs that resemble them.</summary>
+/// <summary>The mistakes for which a transaction fails, and the correct programs that resemble them.</summary>
 public sealed class TransactionRuleTests : IDisposable
 {
     private readonly SimulatedWorld _world = new()
@@ -42,7 +44,6 @@ public sealed class TransactionRuleTests : IDisposable
         });
         await bank.RunAsync(static t => Transfer(t, 1, 2));
         Assert.Equal("1=70 2=130", bank.Balances);
-        Assert.Empty(bank.Warnings);
 
         static void Transfer(Bank.Operations t, int from, int to)
         {
@@ -234,31 +235,47 @@ public sealed class TransactionRuleTests : IDisposable
     });
 
     [Theory]
-    [InlineData("none", 0), InlineData("saved", 0), InlineData("unsaved", 1), InlineData("unsaved list", 1), InlineData("after Set", 1)]
-    public void A_change_behind_a_varying_property_warns(string change, int warnings) => _world.Run(async () =>
+    [InlineData("none", null), InlineData("saved", null), InlineData("undone", null), InlineData("after Set", "after t.Set")]
+    [InlineData("unsaved", "did not write its row"), InlineData("unsaved list", "did not write its row"), InlineData("unsaved secret", "did not write its row")]
+    public void A_varying_property_neither_hides_a_change_nor_counts_as_one(string change, string? refusal) => _world.Run(async () =>
     {
-        var bank = await Bank.OpenAsync(_world, TransactionApi.Database);
-        var node = await _world.StartAsync("tickets", new NetworkOptions { Replicas = 1, LoggerFactory = bank.Logs });
-        var desk = node.Collections.Database("main", static schema => new Desk(schema));
+        var desk = await OpenDeskAsync();
         await desk.Tickets.SetAsync(1, new());
-        for (var i = 0; i < 20; i++)
+        for (var i = 0; i < 60; i++)
         {
-            await desk.TransactAsync(t =>
+            var error = await Record.ExceptionAsync(async () => await desk.TransactAsync(t =>
             {
                 var ticket = t.GetRequired(desk.Tickets, 1);
+                t.Set(desk.Tickets, 2, new());
                 if (change == "after Set")
                     t.Set(desk.Tickets, 1, ticket);
                 if (change == "unsaved list")
                     ticket.Notes.Add("urgent");
+                else if (change == "unsaved secret")
+                    ticket.Secret = "changed";
                 else if (change != "none")
                     ticket.Priority++;
+                if (change == "undone")
+                    ticket.Priority--;
                 if (change == "saved")
                     t.Set(desk.Tickets, 1, ticket);
-            });
+            }));
+            if (refusal is null)
+                Assert.Null(error);
+            else
+                Assert.Contains(refusal, Assert.IsType<InvalidOperationException>(error).Message, StringComparison.Ordinal);
         }
 
-        Assert.Equal(warnings, bank.Warnings.Count());
-        Assert.All(bank.Warnings, static warning => Assert.EndsWith("prevents an exact check.", warning, StringComparison.Ordinal));
+        Assert.Equal((refusal is null ? 2 : 1, change == "saved" ? 60 : 0), (desk.Tickets.Count, desk.Tickets.Find(1)?.Value.Priority));
+    });
+
+    [Fact]
+    public void An_encrypted_object_hides_no_change_of_another_property() => _world.Run(async () =>
+    {
+        var desk = await OpenDeskAsync();
+        await desk.Patients.SetAsync(1, new());
+        Assert.Equal(0, await desk.TransactAsync(t => t.GetRequired(desk.Patients, 1).Visits));
+        await Assert.ThrowsAsync<InvalidOperationException>(async () => await desk.TransactAsync(t => t.GetRequired(desk.Patients, 1).Visits++));
     });
 
     private static async Task FailsAsync(Bank bank, string text, Action<Bank.Operations> function)
@@ -266,6 +283,9 @@ public sealed class TransactionRuleTests : IDisposable
         Assert.Contains(text, (await Assert.ThrowsAsync<InvalidOperationException>(() => bank.RunAsync(function))).Message, StringComparison.Ordinal);
         Assert.Equal("1=100 2=100", bank.Balances);
     }
+
+    private async Task<Desk> OpenDeskAsync() =>
+        (await _world.StartAsync("tickets", new NetworkOptions { Replicas = 1 })).Collections.Database("main", static schema => new Desk(schema));
 
     // Each serialization advances the clock, so a fine and a coarse reading both change without a modification.
     private sealed class Ticket
@@ -278,13 +298,41 @@ public sealed class TransactionRuleTests : IDisposable
 
         public long AgeInDays => (Volatile.Read(ref Clock) - Opened) / 11;
 
+        // Two copies often agree on a random property with few values.
+        public bool IsSampled => new Random((int)((Volatile.Read(ref Clock) * 7919) - Opened)).Next(2) == 0;
+
         public int Priority { get; set; }
 
-        public List<string> Notes { get; set; } = [];
+        public List<string> Notes { get; } = [];
+
+        [JsonConverter(typeof(SaltingConverter<string>))]
+        public string Secret { get; set; } = "";
+    }
+
+    private sealed class Patient
+    {
+        [JsonConverter(typeof(SaltingConverter<int[]>))]
+        public int[] Diagnoses { get; set; } = [7];
+
+        public int Visits { get; set; }
+    }
+
+    /// <summary>Writes other JSON each time, as encryption does.</summary>
+    private sealed class SaltingConverter<T> : JsonConverter<T>
+    {
+        private int _salt;
+
+        public override T? Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            JsonSerializer.Deserialize<T>(reader.GetString()!.Split(':', 2)[1]); // Write never writes null
+
+        public override void Write(Utf8JsonWriter writer, T value, JsonSerializerOptions options) =>
+            writer.WriteStringValue($"{Interlocked.Increment(ref _salt)}:{JsonSerializer.Serialize(value)}");
     }
 
     private sealed class Desk(DatabaseSchema schema) : Database(schema)
     {
         public Table<int, Ticket> Tickets { get; } = schema.Table<int, Ticket>("tickets");
+
+        public Table<int, Patient> Patients { get; } = schema.Table<int, Patient>("patients");
     }
 }

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections;
@@ -44,7 +43,6 @@ internal sealed class TableDriver
     private readonly Action<long> _recordExpiredRows;
     private TableCore _core;
     private CancellationTokenSource _historyDiscarded = new();
-    private ImmutableHashSet<TransactionMistake> _reportedMistakes = []; // at most one entry for each kind and table
     private TimeSpan _nextLimitWarningAt;
     private bool _wasSuspended;
     private bool _isReplaying;
@@ -319,14 +317,6 @@ internal sealed class TableDriver
         }
 
         TablesLog.TransactionNearLimit(_logger, _instance.StoreId, amount, limit, unit);
-    }
-
-    public void WarnOfMistake(TransactionMistake mistake)
-    {
-        if (!ImmutableInterlocked.Update(ref _reportedMistakes, static (reported, added) => reported.Add(added), mistake))
-            return;
-        var (problem, fix) = mistake.Describe();
-        TablesLog.SuspectedMistake(_logger, _instance.StoreId, problem, fix);
     }
 
     private void ReplaceCore(TableCore core)

@@ -21,9 +21,6 @@ internal sealed partial class TransactionRunner
             return (attempt, ExceptionDispatchInfo.Capture(error));
         }
 
-        if (attempt.Suspicions?.Find(static mistake => mistake.IsRefusable) is { } first)
-            return (attempt, ExceptionDispatchInfo.Capture(first.ToException()));
-        attempt.Suspicions?.ForEach(driver.WarnOfMistake);
-        return (attempt, null);
+        return (attempt, attempt.Suspicions is [var first, ..] ? ExceptionDispatchInfo.Capture(first.ToException()) : null);
     }
 }

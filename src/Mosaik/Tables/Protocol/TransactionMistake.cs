@@ -10,18 +10,12 @@ namespace Mosaik.Tables.Protocol;
 /// <param name="Store">The table, or the database if the table is unknown.</param>
 internal sealed record TransactionMistake(MistakeKind Kind, StoreId Store)
 {
-    /// <summary>False if a computed property that varies can have caused the observation, so that it is only a warning.</summary>
-    public bool IsRefusable => Kind != MistakeKind.LikelyUnsavedChange;
-
     /// <summary>What the function did, as the predicate of a sentence, and what it should do instead.</summary>
     public (string Problem, string Fix) Describe() => Kind switch
     {
         MistakeKind.UnsavedChange => (
             $"modified a value of the table {Store:N}, but did not write its row",
             "Call t.Set to save the change. To discard a change, modify a copy, or throw an exception."),
-        MistakeKind.LikelyUnsavedChange => (
-            $"seems to have modified a value of the table {Store:N} without saving the change",
-            "Call t.Set after the last change. Mark computed properties with [JsonIgnore], because one that varies prevents an exact check."),
         MistakeKind.ChangeAfterSet => (
             $"modified a value of the table {Store:N} after t.Set had serialized it",
             "Call t.Set after the last change. To discard a change, modify a copy."),
@@ -59,7 +53,6 @@ internal sealed record TransactionMistake(MistakeKind Kind, StoreId Store)
 internal enum MistakeKind
 {
     UnsavedChange,
-    LikelyUnsavedChange,
     ChangeAfterSet,
     DiscardedCopy,
     LostUpdate,

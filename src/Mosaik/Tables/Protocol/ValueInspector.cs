@@ -11,18 +11,10 @@ internal abstract class ValueInspector
     public abstract StoreId Store { get; }
 
     /// <summary>Returns whether an object differs from the bytes that it was decoded from, or was encoded to.</summary>
-    public abstract Modification Compare(object value, ReadOnlySpan<byte> stored);
+    public abstract bool IsModified(object value, ReadOnlySpan<byte> stored);
 
     /// <inheritdoc cref="ValueCodec{T}.IsEquivalent(ReadOnlySpan{byte}, ReadOnlySpan{byte})"/>
     public abstract bool IsEquivalent(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded);
-}
-
-/// <summary>Whether a function has modified an object.</summary>
-internal enum Modification
-{
-    None,
-    Likely, // some members vary by themselves, and another member differs
-    Certain,
 }
 
 /// <inheritdoc/>
@@ -33,13 +25,13 @@ internal sealed class ValueInspector<TValue>(ValueCodec<TValue> codec) : ValueIn
 
     public override StoreId Store => codec.Store;
 
-    public override Modification Compare(object value, ReadOnlySpan<byte> stored)
+    public override bool IsModified(object value, ReadOnlySpan<byte> stored)
     {
         byte[]? current;
         try
         {
             if (stored.SequenceEqual(codec.Capture((TValue)value)))
-                return Modification.None;
+                return false;
             current = codec.Encode((TValue)value);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
@@ -49,16 +41,19 @@ internal sealed class ValueInspector<TValue>(ValueCodec<TValue> codec) : ValueIn
 
         // Another release may have stored other members, so a fresh copy is the reference.
         if (stored.SequenceEqual(current) || Reencode(stored) is not { } original || original.AsSpan().SequenceEqual(current))
-            return Modification.None;
-        var second = Reencode(stored);
-        if (original.AsSpan().SequenceEqual(second))
-            return Modification.Certain;
+            return false;
+        if (current is null)
+            return true;
 
-        // Two fresh copies differ if a member depends on the clock or is random. A coarse clock may have ticked since the value was encoded, so
-        // the value is encoded again between two copies.
-        return current is not null && DiffersInStableMember(original, current, second) && DiffersInStableMember(original, codec.Encode((TValue)value), Reencode(stored))
-            ? Modification.Likely
-            : Modification.None;
+        // This comparison ignores computed properties, which may depend on the clock or be random. It is exact if it accepts the fresh copy.
+        if (codec.JsonContract is not null && codec.IsEquivalent(stored, original))
+            return !codec.IsEquivalent(stored, current);
+        var second = Reencode(stored);
+
+        // Two fresh copies differ if a converter of an object is random, as with encryption. A coarse clock may have ticked since the value
+        // was encoded, so the value is encoded again between two copies.
+        return original.AsSpan().SequenceEqual(second)
+            || (DiffersInStableMember(original, current, second) && DiffersInStableMember(original, codec.Encode((TValue)value), Reencode(stored)));
     }
 
     public override bool IsEquivalent(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => codec.IsEquivalent(stored, encoded);

@@ -51,7 +51,7 @@ internal sealed class ValueTracker(TransactionAttempt attempt)
                 hasSavedCopy = true;
             else if (attempt.HasReplaced(read.Table, read.Item))
                 hasReplacedCopy = true;
-            else if (IsCertain(read.Compare(value), read.Inspector))
+            else if (read.IsModified(value))
                 return new(MistakeKind.UnsavedChange, read.Inspector.Store);
         }
 
@@ -59,23 +59,13 @@ internal sealed class ValueTracker(TransactionAttempt attempt)
             return null;
         foreach (var (value, save) in _saves)
         {
-            if (save.Inspector.Compare(value, save.Encoded) is not Modification.None and var modification
-                && !attempt.HasReplaced(attempt.GetWrite(save.WriteIndex)) && IsCertain(modification, save.Inspector))
-            {
+            if (save.Inspector.IsModified(value, save.Encoded) && !attempt.HasReplaced(attempt.GetWrite(save.WriteIndex)))
                 return new(MistakeKind.ChangeAfterSet, save.Inspector.Store);
-            }
         }
 
         if (hasSavedCopy && hasReplacedCopy)
             SuspectDiscardedCopies(_saves);
         return null;
-    }
-
-    private bool IsCertain(Modification modification, ValueInspector inspector)
-    {
-        if (modification == Modification.Likely)
-            attempt.Suspect(new(MistakeKind.LikelyUnsavedChange, inspector.Store));
-        return modification == Modification.Certain;
     }
 
     // The function has modified one copy of a row, and has saved another copy. It may have meant the first copy as a draft.
@@ -91,7 +81,7 @@ internal sealed class ValueTracker(TransactionAttempt attempt)
         foreach (var read in _reads)
         {
             if (read.Value is { } value && !saves.ContainsKey(value)
-                && writesOfCopies.Contains(attempt.FindLastWrite(read.Table, read.Item.KeyBytes)) && IsCertain(read.Compare(value), read.Inspector))
+                && writesOfCopies.Contains(attempt.FindLastWrite(read.Table, read.Item.KeyBytes)) && read.IsModified(value))
             {
                 attempt.Suspect(new(MistakeKind.DiscardedCopy, read.Inspector.Store));
             }
@@ -111,7 +101,7 @@ internal readonly record struct TrackedRead(ulong Table, TableItem Item, object 
     public ReadOnlySpan<byte> Stored => Item.GetPart(1);
 
     [SkipLocalsInit]
-    public Modification Compare(object value) => Inspector.Compare(value, Item.GetPart(1, stackalloc byte[StoredItem.BufferBytes]));
+    public bool IsModified(object value) => Inspector.IsModified(value, Item.GetPart(1, stackalloc byte[StoredItem.BufferBytes]));
 }
 
 /// <summary>A value that a function has written.</summary>
