@@ -22,6 +22,9 @@ internal sealed class Layout : IEquatable<Layout>
 
     public ImmutableArray<LayoutMember> Roles => Nodes[0].Members;
 
+    /// <summary>The name of a type whose JSON schema did not fit into this layout, or null. The name is not serialized.</summary>
+    public string? OmittedType { get; init; }
+
     /// <summary>The serialized layout. It cannot be decoded if it is larger than <see cref="LayoutCodec.MaxBytes"/>.</summary>
     public ReadOnlyMemory<byte> Encoded => _encoded ??= LayoutCodec.Encode(this);
 

@@ -30,6 +30,7 @@ public sealed class NetworkFunctions
         options.Validate();
         handler = FunctionReadScopes.Wrap(Subsystem.Server.Context, handler);
         var driver = new HandlerDriver<TRequest, TResponse>(Subsystem.Server, function, handler, options);
+        SchemaLog.WarnIfOmitted(driver.Context.Logger, driver.Codecs.Signature.Request, driver.Codecs.Signature.Response, driver.Codecs.Signature.Error);
         Subsystem.Server.Add(driver);
         return new FunctionHandler(driver);
     }

@@ -8,6 +8,7 @@ using Mosaik.Groups.Driver.Migrating;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
@@ -259,7 +260,12 @@ public sealed partial class NetworkGroups
         if (options.IsIdentifiedByKey && adapter.BuiltIn is null)
             throw new InvalidOperationException($"{machine.GetType().Name} is the state machine of a data type, so it must implement {nameof(IBuiltInMachine)}.");
         ValidateStateSync(machine, sync, hasOwnScheme: adapter.BuiltIn?.SyncSchemeFactory is not null);
-        Context.Initializers.Run(sync is SnapshotSync ? (machine as ISnapshotable)?.TypedState?.Contract : null);
+        if (sync is SnapshotSync && (machine as ISnapshotable)?.TypedState?.Contract is { } stateContract)
+        {
+            Context.Initializers.Run(stateContract);
+            SchemaLog.WarnIfOmitted(Context.Logger, JsonLayout.Extend(keyLayout: null, stateContract, GroupLayouts.MaxBytes));
+        }
+
         var format = MachineFormat.GetEffectiveFormat(machine, options.Format ?? Context.DefaultFormat);
         var definition = Define(format);
         Context.CheckMachineData?.Invoke(definition, options);

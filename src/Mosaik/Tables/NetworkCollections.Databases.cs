@@ -60,7 +60,9 @@ public sealed partial class NetworkCollections
         var typeNames = GetTypeNames([typeof(TKey), typeof(TValue)], format);
         var key = DescribeKeyType<TKey>("key");
         var access = options.Migration is null ? TableAccess.Open : TableAccess.Filling;
-        var table = new CatalogTable(name, typeNames[0], format.Name, typeNames[1], codec.CreateLayout([key])?.Encoded.ToArray() ?? [], access);
+        var layout = codec.CreateLayout([key]);
+        SchemaLog.WarnIfOmitted(_logger, layout);
+        var table = new CatalogTable(name, typeNames[0], format.Name, typeNames[1], layout?.Encoded.ToArray() ?? [], access);
         return new DatabaseTableView(database.Instance, table, alias)
         {
             Codec = codec,

@@ -7,6 +7,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Primitives;
@@ -57,7 +58,7 @@ internal sealed class JsonLayout(bool recordsDefaults)
 
     /// <summary>
     /// Adds the role for a JSON value type to <paramref name="keyLayout"/>, the layout of a collection's key type. If the result would exceed
-    /// <paramref name="maxBytes"/>, omits the full schema, and if necessary the whole role.
+    /// <paramref name="maxBytes"/>, omits the full schema, and if necessary the enums. Pass the result to <see cref="SchemaLog.WarnIfOmitted"/>.
     /// </summary>
     public static Layout? Extend(Layout? keyLayout, JsonTypeInfo type, int maxBytes, ulong roleTag = 0)
     {
@@ -65,16 +66,18 @@ internal sealed class JsonLayout(bool recordsDefaults)
         var schema = builder.BuildSchema(type, roleTag);
 
         List<LayoutNode> nodes = [.. keyLayout?.Nodes ?? [new(NodeKind.Roles, "", [])]];
-        var enumListIndex = builder.AppendEnumList(nodes, schema.Roles[0].Type);
+        List<LayoutNode> nodesWithoutEnums = [.. nodes, new(NodeKind.Union, "enums", [])];
+        builder.AppendEnumList(nodes, schema.Roles[0].Type);
 
         // Omit the full schema if references are preserved, because it does not describe the $id and $ref properties.
         var hasReferences = type.Options.ReferenceHandler is { } handler && handler != ReferenceHandler.IgnoreCycles;
-        return BuildIfValid(hasReferences ? null : schema.Encoded.ToArray()) ?? BuildIfValid(encodedSchema: null) ?? keyLayout;
+        return BuildIfValid(nodes, hasReferences ? null : schema.Encoded.ToArray(), isComplete: true) ?? BuildIfValid(nodes) ?? BuildIfValid(nodesWithoutEnums) ?? keyLayout;
 
-        Layout? BuildIfValid(byte[]? encodedSchema)
+        // The last node lists the enums.
+        Layout? BuildIfValid(List<LayoutNode> parts, byte[]? encodedSchema = null, bool isComplete = false)
         {
-            var role = new LayoutMember(RoleName, enumListIndex) { Default = encodedSchema };
-            var layout = new Layout([nodes[0] with { Members = nodes[0].Members.Add(role) }, .. nodes.Skip(1)]);
+            var role = new LayoutMember(RoleName, parts.Count - 1) { Default = encodedSchema };
+            var layout = new Layout([parts[0] with { Members = parts[0].Members.Add(role) }, .. parts.Skip(1)]) { OmittedType = isComplete ? null : type.Type.GetDisplayName() };
             return layout.Encoded.Length <= maxBytes && Layout.Decode(layout.Encoded.Span) is not null ? layout : null;
         }
     }
@@ -148,8 +151,8 @@ internal sealed class JsonLayout(bool recordsDefaults)
         return new Layout([roles, .. _nodes.Skip(1)]); // replaces the empty placeholder at index 0
     }
 
-    /// <summary>Appends the numeric enums below <paramref name="root"/> and a node that lists them. Returns that node's index.</summary>
-    private int AppendEnumList(List<LayoutNode> destination, int root)
+    /// <summary>Appends the numeric enums below <paramref name="root"/> and then a node that lists them.</summary>
+    private void AppendEnumList(List<LayoutNode> destination, int root)
     {
         var enumPaths = EnumeratePaths(root, path: "", ancestors: []).Take(MaxPaths)
             .Where(entry => _nodes[entry.Node] is { IsEnum: true, Size: not UsesNames }).ToArray();
@@ -163,7 +166,6 @@ internal sealed class JsonLayout(bool recordsDefaults)
             .DistinctBy(static entry => entry.Tag)
             .Select(entry => new LayoutMember(FormattableString.Invariant($"{entry.Tag:x}"), firstEnumIndex + enums.IndexOf(entry.Node), entry.Tag));
         destination.Add(new(NodeKind.Union, "enums", [.. cases]));
-        return destination.Count - 1;
     }
 
     /// <summary>Yields the index of a node and of every node below it, each with its property path, such as ".ORDER.STATUS".</summary>

@@ -352,6 +352,7 @@ internal sealed partial class ProducerDriver<T>
     {
         if (MessageLayouts.Of(_codec) is not { } layout)
             return [];
+        SchemaLog.WarnIfOmitted(Context.Logger, layout);
         if (StreamLayout.Encode(layout) is { } block)
             return block;
         StreamsLog.LayoutTooLarge(Context.Logger, Name, layout.Encoded.Length);

@@ -48,6 +48,7 @@ internal sealed partial class LayoutGuard(GroupContext context, GroupLayouts loc
     {
         if (layouts is null || context.Options.DisablesExtensions) // layouts are a .NET extension of the Rust protocol
             return null;
+        SchemaLog.WarnIfOmitted(context.Logger, layouts.Data, layouts.JsonQuery);
         if (layouts.Data.Encoded.Length <= GroupLayouts.MaxBytes)
             return new LayoutGuard(context, layouts);
         LayoutsLog.TooLarge(context.Logger, context.GroupId, layouts.Data.Encoded.Length);
