@@ -45,6 +45,8 @@ public sealed class DatabaseTransaction : IDatabaseReader
             return null;
         if (index.Binding.Agreement is not null || index.Binding.HasWallClockTime(key))
             index.CheckQuery(_attempt.PeekEntries(state.Definition), key, index.Definition.Members.Length);
+        if (index.Binding.Misplaced is not null)
+            index.CheckPlaces(_attempt.PeekEntries(state.Definition), encodedKey, [.. encodedKey, byte.MaxValue]);
         if (!state.IsEnforced)
             index.RequireUnique(Of(index).WithPrefix(encodedKey).Rows);
         return _attempt.FindUnique(state, encodedKey) is { } item ? In(index.Table).CreateRow(item) : null;

@@ -15,9 +15,11 @@ public sealed class IndexSnapshot<TIndexKey, TKey, TValue> : IReadOnlyCollection
     where TKey : notnull
 {
     private readonly TableIndex<TIndexKey, TKey, TValue> _index;
+    private readonly bool _isChecked; // the snapshot is a range that no misplaced row affects
     private bool _hasOneKey; // such rows are in the order of the table's keys; set before the snapshot is returned
 
-    internal IndexSnapshot(TableIndex<TIndexKey, TKey, TValue> index, TableSnapshot<TKey, TValue> rows) => (_index, Rows) = (index, rows);
+    internal IndexSnapshot(TableIndex<TIndexKey, TKey, TValue> index, TableSnapshot<TKey, TValue> rows, bool isChecked = false) =>
+        (_index, Rows, _isChecked) = (index, rows, isChecked);
 
     /// <summary>Gets the number of rows, without enumerating them.</summary>
     public int Count => Rows.Count;
@@ -87,7 +89,8 @@ public sealed class IndexSnapshot<TIndexKey, TKey, TValue> : IReadOnlyCollection
 
     void ILazyRange.MarkAsRead() => ((ILazyRange)Rows).MarkAsRead();
 
-    internal IndexSnapshot<TIndexKey, TKey, TValue> Limit(int? limit, bool fromEnd) => limit is null && !fromEnd ? this : _index.Wrap(Rows.Limit(limit, fromEnd)).Mark(_hasOneKey);
+    internal IndexSnapshot<TIndexKey, TKey, TValue> Limit(int? limit, bool fromEnd) =>
+        limit is null && !fromEnd ? this : new(_index, Rows.Limit(limit, fromEnd), _isChecked) { _hasOneKey = _hasOneKey };
 
     internal IndexSnapshot<TIndexKey, TKey, TValue> WithLeadingMembers(object? members, int count)
     {
@@ -101,7 +104,12 @@ public sealed class IndexSnapshot<TIndexKey, TKey, TValue> : IReadOnlyCollection
     // The byte ff does not occur in UTF-8, and starts neither a member of an index key nor a sort key.
     internal IndexSnapshot<TIndexKey, TKey, TValue> WithPrefix(byte[] prefix) => Between(prefix, [.. prefix, byte.MaxValue]);
 
-    private IndexSnapshot<TIndexKey, TKey, TValue> Between(byte[] from, byte[] to) => _index.Wrap(Rows.Between(from, to));
+    private IndexSnapshot<TIndexKey, TKey, TValue> Between(byte[] from, byte[] to)
+    {
+        if (!_isChecked)
+            _index.CheckPlaces(Rows.Items, from, to);
+        return new(_index, Rows.Between(from, to), isChecked: true);
+    }
 
     private byte[] EncodeEntry(TIndexKey indexKey, TKey key) => [.. _index.EncodeKey(indexKey), .. _index.Table.Codec.EncodeSortKey(key)];
 
@@ -113,6 +121,8 @@ public sealed class IndexSnapshot<TIndexKey, TKey, TValue> : IReadOnlyCollection
 
     private TableSnapshot<TKey, TValue> GetOrderedRows()
     {
+        if (!_isChecked)
+            _index.CheckPlaces(Rows.Items, from: [], to: [byte.MaxValue]);
         if (!_hasOneKey)
             _index.CheckOrder(Rows.Items);
         return Rows;

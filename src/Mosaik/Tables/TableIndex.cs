@@ -10,7 +10,8 @@ namespace Mosaik.Collections;
 /// <remarks>
 /// Synchronous reads use this node's replica, which may be stale. For a linearizable query, use <see cref="Database.GetSnapshotAsync"/>.
 /// Reads throw <see cref="CollectionOfflineException"/> while the index is being built, and after it was dropped. A query throws
-/// <see cref="InvalidOperationException"/> if the index's answer would differ from the members' own <c>Equals</c> and <c>CompareTo</c>.
+/// <see cref="InvalidOperationException"/> if the index's answer would differ from the members' own <c>Equals</c> and <c>CompareTo</c>, or if it
+/// involves a row whose stored member differs from the deserialized one.
 /// </remarks>
 /// <typeparam name="TIndexKey">The type of the indexed member, or a tuple of the indexed members.</typeparam>
 /// <typeparam name="TKey">The type of the table's keys.</typeparam>
@@ -49,8 +50,6 @@ public class TableIndex<TIndexKey, TKey, TValue>
     /// <inheritdoc cref="IndexSnapshot{TIndexKey, TKey, TValue}.StartingWithText"/>
     public IndexSnapshot<TIndexKey, TKey, TValue> StartingWithText(string prefix) => Snapshot().StartingWithText(prefix);
 
-    internal IndexSnapshot<TIndexKey, TKey, TValue> Wrap(TableSnapshot<TKey, TValue> rows) => new(this, rows);
-
     internal byte[] EncodeKey(TIndexKey key, bool isBound = false) => Binding.EncodeKey(key, Definition.Members.Length, isBound, out _);
 
     /// <summary>Throws if the index would select other rows than C#.</summary>
@@ -76,6 +75,13 @@ public class TableIndex<TIndexKey, TKey, TValue>
             if ((end is not null && !agreement.IsOrdered) || !agreement.Agrees(start, end))
                 throw _warnings.RefuseOrder(Definition.Name);
         }
+    }
+
+    /// <summary>Throws if a range of the entries' keys has a row that belongs elsewhere, or lacks a row that belongs there.</summary>
+    internal void CheckPlaces(Tree<StoredItem> entries, byte[] from, byte[] to)
+    {
+        if (Binding.Misplaced?.Find(entries, from, to).FirstOrDefault() is { Item: not null } row)
+            throw _warnings.RefuseMisplaced(Definition.Name, row);
     }
 
     /// <summary>Throws if the entries are not in the order of their members.</summary>

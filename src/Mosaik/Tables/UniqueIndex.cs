@@ -14,13 +14,14 @@ namespace Mosaik.Collections;
 public sealed class UniqueIndex<TIndexKey, TKey, TValue> : TableIndex<TIndexKey, TKey, TValue>
     where TKey : notnull
 {
-    private int _localMembers, _unspecifiedMembers; // a bit for each member in which this node has written that kind of time
+    private readonly UniqueTimeCheck? _times;
 
     internal UniqueIndex(DatabaseSchema schema, Table<TKey, TValue> table, IndexBinding binding)
         : base(schema, table, binding)
     {
-        if (Array.Exists(binding.Members, static member => member.ComparesWallClock))
-            binding.OnWriting = CheckTimes;
+        _times = Array.Exists(binding.Members, static member => member.ComparesWallClock) ? new(binding) : null;
+        if (_times is not null || binding.Misplaced is not null)
+            binding.OnWriting = CheckWrite;
     }
 
     /// <summary>Finds the row with an index key in this node's replica, which may be stale.</summary>
@@ -63,23 +64,22 @@ public sealed class UniqueIndex<TIndexKey, TKey, TValue> : TableIndex<TIndexKey,
     internal byte[]? EncodeUniqueKey(TIndexKey key) =>
         Binding.EncodeKey(key, Definition.Members.Length, isBound: false, out var hasNull) is var encodedKey && !hasNull ? encodedKey : null;
 
-    // The replica lacks the rows of running transactions, so the kinds that this node has written count too. A race only delays the warning.
-    private void CheckTimes(RowWrite write)
+    // Refuses a duplicate that the replicas cannot recognize, because the two rows have different keys in the index.
+    private void CheckWrite(RowWrite write)
     {
-        if (Binding.ReadValues(IndexEntry.Create(Definition, TransactionAttempt.CreateWrittenRow(write.SortKey, write.Content))) is not { } values)
+        var entry = IndexEntry.Create(Definition, TransactionAttempt.CreateWrittenRow(write.SortKey, write.Content));
+        var entries = DatabaseState.From(Table.View.Instance.PublishedState).FindIndex(Id)?.Entries ?? default;
+
+        // A row that keeps its key creates no duplicate, so the duplicates that a table already has stay writable.
+        if (entry.KeyKind != IndexKeyKind.Value || entries.TryFind(RowProbe.FromSortKey(entry.KeyBytes), out _))
             return;
-        for (var i = 0; i < values.Length; i++)
+        foreach (var row in Binding.Misplaced?.Find(entries, [.. entry.IndexKey], [.. entry.IndexKey, byte.MaxValue]) ?? [])
         {
-            var kind = IndexTypes.GetKind(values[i].Value);
-            _localMembers |= kind == DateTimeKind.Local ? 1 << i : 0;
-            _unspecifiedMembers |= kind == DateTimeKind.Unspecified ? 1 << i : 0;
+            if (!row.Item.KeyBytes.SequenceEqual(entry.RowKey))
+                throw Warnings.RefuseMisplaced(Definition.Name, row);
         }
 
-        var hasWallClockTime = Array.Exists(values, static value => IndexTypes.GetKind(value.Value) is DateTimeKind.Local or DateTimeKind.Unspecified);
-        if ((_localMembers & _unspecifiedMembers) != 0 || (hasWallClockTime
-            && DatabaseState.From(Table.View.Instance.PublishedState).FindIndex(Id) is { } index && LocalTimeCheck.IsMixed(Binding, index.Entries, values, to: null)))
-        {
-            Warnings.OnMixedUniqueTimes(Definition.Name);
-        }
+        if (_times?.TryAdmit(entries, entry) == false)
+            throw Warnings.RefuseLocalTime($"the unique index {Definition.Name} would admit two times that are equal in C#: it");
     }
 }

@@ -12,7 +12,7 @@ namespace Mosaik.Tests.Tables;
 [Collection(nameof(IndexCorpusTests))] // the time zone belongs to the process
 public sealed class IndexAgreementTests : IDisposable
 {
-    private const int MayDisagree = 5860, WholeString = 5861;
+    private const int WholeString = 5861;
 
     private static readonly DatumFormat Format = DatumFormat.Json(new JsonSerializerOptions
     {
@@ -22,6 +22,8 @@ public sealed class IndexAgreementTests : IDisposable
             new TextConverter<Money>(static money => FormattableString.Invariant($"{money.Amount} EUR"), static text => new(decimal.Parse(text[..^4], CultureInfo.InvariantCulture))),
         },
     });
+
+    private static readonly DateTime Noon = new(2030, 1, 2, 12, 0, 0, DateTimeKind.Unspecified), LocalNoon = DateTime.SpecifyKind(Noon, DateTimeKind.Local);
 
     private readonly SimulatedWorld _world = new();
     private readonly ListLogger _logs = new();
@@ -159,7 +161,6 @@ public sealed class IndexAgreementTests : IDisposable
     {
         var database = await OpenAsync<Invoice>(new(9), new(10));
         Assert.Equal(1, database.Index.Matching(new(10)).Single().Key);
-        Assert.Equal(0, CountEvents(MayDisagree));
         for (var i = 0; i < 2; i++)
             Assert.Throws<InvalidOperationException>(() => database.Index.Snapshot().Last());
         await database.Rows.RemoveAsync(1);
@@ -184,23 +185,56 @@ public sealed class IndexAgreementTests : IDisposable
     });
 
     [Theory]
-    [InlineData(DateTimeKind.Local, DateTimeKind.Unspecified, true), InlineData(DateTimeKind.Unspecified, DateTimeKind.Local, true)]
-    [InlineData(DateTimeKind.Local, DateTimeKind.Local, false), InlineData(DateTimeKind.Unspecified, DateTimeKind.Unspecified, false)]
-    [InlineData(DateTimeKind.Utc, DateTimeKind.Unspecified, false)]
-    public void A_unique_index_reports_equal_times_of_two_kinds_and_refuses_neither(DateTimeKind first, DateTimeKind second, bool warns) => _world.Run(async () =>
+    [InlineData(DateTimeKind.Local, DateTimeKind.Unspecified), InlineData(DateTimeKind.Unspecified, DateTimeKind.Local)]
+    public void A_unique_index_refuses_an_equal_time_of_another_kind(DateTimeKind firstKind, DateTimeKind secondKind) => _world.Run(async () =>
     {
         SetZone("America/New_York");
-        var (noon, expected) = (new DateTime(2030, 1, 2, 12, 0, 0, first), warns && IndexTypes.HasLocalOffset ? 1 : 0);
-        var other = DateTime.SpecifyKind(expected == 1 ? noon : noon.AddHours(1), second);
+        var (first, second) = (DateTime.SpecifyKind(Noon, firstKind), DateTime.SpecifyKind(Noon, secondKind));
         var node = await StartAsync();
-        var calendar = node.Database("calendar", static schema => new Calendar(schema));
-        await calendar.Rows.TransactAsync(t => Array.ForEach([noon, other], time => t.Set((int)time.Kind + (10 * time.Hour), new(time))));
-        Assert.Equal(expected, CountEvents(MayDisagree));
+        var calendar = OpenCalendar(node);
+        await AssertRefusedOutsideUtcAsync(async () => await calendar.Rows.TransactAsync(t =>
+        {
+            t.Set(1, new(first));
+            t.Set(2, new(second));
+        }));
+        Assert.Empty(calendar.Rows);
 
-        await calendar.Rows.ClearAsync();
-        await calendar.Rows.SetAsync(1, new(noon));
-        await node.Database("calendar", static schema => new Calendar(schema)).Rows.SetAsync(2, new(other)); // a handle that has written nothing
-        Assert.Equal((2, 2 * expected), (calendar.Rows.Count, CountEvents(MayDisagree)));
+        var running = calendar.Rows.SetAsync(1, new(first)).AsTask();
+        await AssertRefusedOutsideUtcAsync(async () => await calendar.Rows.SetAsync(2, new(second)));
+        await running;
+        await calendar.Stays.SetAsync(1, new(Room: 7, first, second));
+
+        var other = OpenCalendar(node); // a handle that has written nothing
+        await AssertRefusedOutsideUtcAsync(async () => await other.Rows.SetAsync(2, new(second)));
+        await AssertRefusedOutsideUtcAsync(async () => await other.Stays.SetAsync(2, new(Room: 7, second, first)));
+        Assert.Equal((1, 1), (calendar.Rows.Count, calendar.Stays.Count));
+    });
+
+    [Fact]
+    public void A_unique_index_admits_times_of_all_kinds_that_are_no_duplicates() => _world.Run(async () =>
+    {
+        SetZone("America/New_York");
+        var calendar = OpenCalendar(await StartAsync());
+        await calendar.Rows.SetAsync(1, new(LocalNoon));
+        await calendar.Rows.SetAsync(2, new(Noon.AddDays(1)));
+        await calendar.Rows.SetAsync(1, new(Noon)); // the same row changes its kind
+        await Assert.ThrowsAsync<DuplicateKeyException>(async () => await calendar.Rows.SetAsync(3, new(Noon)));
+
+        await calendar.Stays.SetAsync(1, new(Room: 7, LocalNoon, To: null));
+        await calendar.Stays.SetAsync(2, new(Room: 7, Noon, To: null)); // a key with null is not unique
+        await calendar.Stays.SetAsync(3, new(Room: 7, LocalNoon, Noon));
+        await calendar.Stays.SetAsync(4, new(Room: 8, Noon, Noon));
+        if (TimeZoneInfo.Local.GetUtcOffset(Noon) == TimeSpan.Zero)
+            return; // Windows keeps the machine's zone
+
+        // The first row has the instant, but not the clock time, that the second row would have with another kind.
+        await calendar.Rows.SetAsync(4, new(Noon.AddDays(2).ToLocalTime()));
+        await calendar.Rows.SetAsync(5, new(LocalNoon.AddDays(2)));
+
+        // A UTC time is an instant, so an application can switch to UTC. The rows that are now equal in C# stay writable.
+        await calendar.Rows.SetAsync(6, new(LocalNoon.AddDays(3)));
+        await calendar.Rows.SetAsync(7, new(DateTime.SpecifyKind(Noon.AddDays(3), DateTimeKind.Utc)));
+        await calendar.Rows.SetAsync(6, new(LocalNoon.AddDays(3), Rank: 1));
     });
 
     [Fact]
@@ -238,6 +272,18 @@ public sealed class IndexAgreementTests : IDisposable
     private async Task<NetworkCollections> StartAsync() =>
         (await _world.StartAsync($"indexes-{Guid.NewGuid()}", new() { Replicas = 1, LoggerFactory = _logs })).Collections;
 
+    private static Calendar OpenCalendar(NetworkCollections node) => node.Database("calendar", static schema => new Calendar(schema));
+
+    // Windows keeps the machine's zone, and no two kinds differ in UTC.
+    private static async Task AssertRefusedOutsideUtcAsync(Func<Task> write)
+    {
+        var error = await Record.ExceptionAsync(write);
+        if (TimeZoneInfo.Local.GetUtcOffset(Noon) == TimeSpan.Zero)
+            Assert.IsType<DuplicateKeyException>(error);
+        else
+            Assert.Contains("Use UTC times", Assert.IsType<InvalidOperationException>(error).Message, StringComparison.Ordinal);
+    }
+
     private async Task<Indexed<T>> OpenAsync<T>(params T[] members)
     {
         var database = (await StartAsync()).Database("d", static schema => new Indexed<T>(schema));
@@ -247,12 +293,19 @@ public sealed class IndexAgreementTests : IDisposable
 
     private sealed record Row<T>(T Member, int Rank = 0);
 
+    private sealed record Stay(int Room, DateTime From, DateTime? To);
+
     private sealed class Calendar : Database
     {
         public Calendar(DatabaseSchema schema)
-            : base(schema) => schema.UniqueIndex(Rows = schema.Table<int, Row<DateTime>>("rows"), row => row.Member);
+            : base(schema)
+        {
+            schema.UniqueIndex(Rows = schema.Table<int, Row<DateTime>>("rows"), row => row.Member);
+            schema.UniqueIndex(Stays = schema.Table<int, Stay>("stays"), stay => stay.Room, stay => stay.From, stay => stay.To);
+        }
 
         public Table<int, Row<DateTime>> Rows { get; }
+        public Table<int, Stay> Stays { get; }
     }
 
     private sealed class Indexed<T> : Database

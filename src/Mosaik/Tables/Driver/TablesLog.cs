@@ -20,20 +20,14 @@ internal static partial class TablesLog
         + "Read fewer rows with Take, remove ranges with RemoveRange or RemoveStartingWith, or use several transactions.")]
     public static partial void TransactionNearLimit(ILogger logger, StoreId store, long amount, int limit, string unit);
 
-    [LoggerMessage(5830, LogLevel.Warning, "Table '{Store:N}': the function of a transaction {Problem}. Its result may be wrong. {Fix}")]
-    public static partial void SuspectedMistake(ILogger logger, StoreId store, string problem, string fix);
-
     [LoggerMessage(5603, LogLevel.Error, "Database '{Store:N}': this node is not ready, because {Reason}.")]
     public static partial void SchemaNotReady(ILogger logger, StoreId store, string reason);
 
     [LoggerMessage(5604, LogLevel.Debug, "Database '{Store:N}': the schema could not be declared, so the node will retry: {Reason}")]
     public static partial void DeclarationInterrupted(ILogger logger, StoreId store, string reason);
 
-    [LoggerMessage(5605, LogLevel.Warning, "Database '{Store:N}': lookups can miss rows, because {Reason}.")]
+    [LoggerMessage(5605, LogLevel.Warning, "Database '{Store:N}': some queries of an index fail, because {Reason}.")]
     public static partial void IndexMissesRow(ILogger logger, StoreId store, string reason);
-
-    [LoggerMessage(5860, LogLevel.Warning, "Table '{Store:N}': a query can give other rows or another order than LINQ, because {Reason}.")]
-    public static partial void QueryMayDisagree(ILogger logger, StoreId store, string reason);
 
     [LoggerMessage(5861, LogLevel.Warning, "Table '{Store:N}': StartingWith found no row in the index {Index}, although a longer string starts with its argument. "
         + "On a composite index, StartingWith compares whole members. To search by the start of a string, call StartingWithText.")]

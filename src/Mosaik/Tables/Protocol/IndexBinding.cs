@@ -24,14 +24,21 @@ internal abstract class IndexBinding(ulong tableId, bool isUnique, IndexMemberBi
     /// <summary>Checks the queries, or is null if all members compare exactly like their index keys.</summary>
     public IndexAgreement? Agreement { get; private set; }
 
-    /// <summary>Receives each row that this node is about to write, or is null.</summary>
+    /// <summary>Finds the rows that the index would miss, or is null if the index is verbatim.</summary>
+    public MisplacedRows? Misplaced { get; private set; }
+
+    /// <summary>Checks each row that this node is about to write, or is null.</summary>
     public Action<RowWrite>? OnWriting { get; set; }
 
     /// <summary>Whether all members are verbatim (<see cref="VerbatimMembers"/>), so that an explicit key always equals the deserialized members.</summary>
     public abstract bool IsVerbatim { get; }
 
-    /// <summary>Creates the <see cref="Agreement"/> if a member needs it. The method must precede the first query.</summary>
-    public void CheckQueries() => Agreement = Array.Exists(members, static member => member.HasOwnEquality) ? new(this) : null;
+    /// <summary>Creates the checks that the members need. The method must precede the first query.</summary>
+    public void CheckQueries()
+    {
+        Agreement = Array.Exists(members, static member => member.HasOwnEquality) ? new(this) : null;
+        Misplaced = IsVerbatim ? null : new(this);
+    }
 
     /// <summary>Whether a query's key needs the <see cref="LocalTimeCheck"/>.</summary>
     public bool HasWallClockTime<T>(T key) => Array.Exists(members, static member => member.ComparesWallClock) && IsWallClockTime(key);
@@ -41,7 +48,10 @@ internal abstract class IndexBinding(ulong tableId, bool isUnique, IndexMemberBi
         IndexTypes.Probe<IndexValue[]>(() => [.. members.Take(count).Select((member, i) => member.Describe(count > 1 && key is ITuple tuple ? tuple[i] : key))]);
 
     /// <summary>Returns the members of a row, or null if this release cannot read them. The status reports such rows.</summary>
-    public abstract IndexValue[]? ReadValues(IndexEntry entry);
+    public IndexValue[]? ReadValues(IndexEntry entry) => entry.KeyKind == IndexKeyKind.Invalid ? null : ReadMembers(entry.Row);
+
+    /// <summary>Like <see cref="ReadValues"/>, but also reads a row from whose JSON the index cannot extract a key.</summary>
+    public abstract IndexValue[]? ReadMembers(TableItem row);
 
     /// <summary>Encodes the leading members of a key. Several members are passed as a tuple.</summary>
     /// <param name="key">The member, or the tuple.</param>
@@ -124,8 +134,8 @@ internal sealed class IndexBinding<TValue>(ulong tableId, bool isUnique, IndexMe
     public override bool IsVerbatim { get; } = Array.TrueForAll(members, member => member.Member.IsInKey
         || (member.IsVerbatim && codec.Format.GetCodec<TValue>() is JsonDatumCodec<TValue> json && VerbatimMembers.HasStandardContracts(json.Options)));
 
-    public override IndexValue[]? ReadValues(IndexEntry entry) => IndexTypes.Probe(() => entry.KeyKind != IndexKeyKind.Invalid && codec.TryDecode(entry.Row.GetPart(1), out var value)
-        ? Array.ConvertAll(Members, member => member.Describe(member.GetMember(value), entry.Row))
+    public override IndexValue[]? ReadMembers(TableItem row) => IndexTypes.Probe(() => codec.TryDecode(row.GetPart(1), out var value)
+        ? Array.ConvertAll(Members, member => member.Describe(member.GetMember(value), row))
         : null);
 
     public override string? FindMismatch(ReadOnlySpan<byte> json)

@@ -4,42 +4,33 @@ using Mosaik.Tables.Protocol.Databases;
 namespace Mosaik.Tables.Driver.Databases;
 
 /// <summary>
-/// Finds rows that a declared index misses, because this release changes a member while it deserializes the row, for example in a setter. The
-/// CLI or another release can write such a row at any time. An instance is valid until the database's state is replaced.
+/// Advances the checks of the indexes in the background, and reports their <see cref="Collections.MisplacedRows"/>. That spares the next query the
+/// work, and releases the removed rows of an index that nobody queries.
 /// </summary>
 internal sealed class IndexAudit(IndexBinding[] indexes)
 {
-    private readonly IndexBinding[] _indexes = Array.FindAll(indexes, static index => !index.IsVerbatim);
-    private ulong _checkedRevision; // keeping the checked state instead would keep its removed rows in memory
+    public bool IsNeeded => Array.Exists(indexes, static index => index.Agreement is not null || index.Misplaced is not null);
 
-    public bool IsNeeded => _indexes.Length > 0 || Array.Exists(indexes, static index => index.Agreement is not null);
-
-    /// <summary>Checks the rows that were written since the last call that returned null.</summary>
     public SchemaProblem? FindMissedRow(DatabaseState state, CancellationToken cancellationToken)
     {
-        // This spares the next query the work, and releases the removed rows of an index that nobody queries.
+        SchemaProblem? problem = null;
         foreach (var index in indexes)
         {
-            if (index.Agreement is not { } agreement || state.FindIndex(index.Definition.Id) is not { } current)
+            if (state.FindIndex(index.Definition.Id) is not { Entries: var entries })
+                continue;
+            if (index.Misplaced?.Find(entries, from: [], to: [byte.MaxValue], cancellationToken).FirstOrDefault() is { Item: not null } row)
+            {
+                var tableId = index.Definition.TableId;
+                var name = SchemaReconciler.Describe(index.Definition, state.Catalog.FindTable(tableId));
+                problem ??= new(SchemaProblemKind.Refused, $"{name} is wrong for a row", row.Mismatch.TrimEnd('.')) { Row = (tableId, row.Item) };
+            }
+
+            if (index.Agreement is not { } agreement)
                 continue;
             lock (agreement.SyncRoot)
-                agreement.Advance(current.Entries);
+                agreement.Advance(entries);
         }
 
-        foreach (var index in state.Revision == _checkedRevision ? [] : _indexes)
-        {
-            var tableId = index.Definition.TableId;
-            foreach (var item in state.GetTree(tableId))
-            {
-                cancellationToken.ThrowIfCancellationRequested();
-                if (item is not TableItem row || row.Revision <= _checkedRevision || index.FindMismatch(row.GetPart(1)) is not { } mismatch)
-                    continue;
-                var name = SchemaReconciler.Describe(index.Definition, state.Catalog.FindTable(tableId));
-                return new(SchemaProblemKind.Refused, $"{name} is wrong for a row", mismatch.TrimEnd('.')) { Row = (tableId, row) };
-            }
-        }
-
-        _checkedRevision = state.Revision;
-        return null;
+        return problem;
     }
 }

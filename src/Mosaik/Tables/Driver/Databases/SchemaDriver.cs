@@ -28,7 +28,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     private readonly Signal _wake = new(database.Instance.Group.NodeContext.Scheduler, database.Instance.Group.NodeContext.TimeProvider);
     private volatile SchemaPlan _plan = new(null, []);
     private SchemaPlan? _nextPlan; // a plan whose gates have been closed, but not opened yet
-    private IndexAudit _audit = new(indexes);
+    private readonly IndexAudit _audit = new(indexes);
     private volatile SchemaProblem? _missedRow;
     private Task _loop = Task.CompletedTask;
 
@@ -64,11 +64,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     {
         _reconciler.SetReplaying(!Instance.Group.IsOnline);
         if (isReplacement)
-        {
             _reconciler.OnStateReplaced();
-            _audit = new(indexes);
-        }
-
         if (isReplacement || !SchemaReconciler.HaveSamePlan(DatabaseState.From(Instance.PublishedState), state, _plan) || HaveRefusalsChanged(state))
             Replan(state);
     }
@@ -192,12 +188,11 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
     {
         if (!Instance.Group.IsOnline) // the replica may still be replaying its log
             return AuditInterval;
-        IndexAudit audit;
         DatabaseState state;
         lock (registry.SyncRoot)
-            (audit, state) = (_audit, DatabaseState.From(Instance.PublishedState));
+            state = DatabaseState.From(Instance.PublishedState);
         var (startedAt, previous) = (Context.Now, _missedRow);
-        _missedRow = audit.FindMissedRow(state, _stopSource.Token);
+        _missedRow = _audit.FindMissedRow(state, _stopSource.Token);
         if (_missedRow is { } problem && !SchemaProblem.AreAlike(problem, previous))
             TablesLog.IndexMissesRow(logger, Instance.StoreId, readiness.NameRow(problem).Reason);
         return AuditInterval + (20 * (Context.Now - startedAt)); // the audit may use 5% of a core

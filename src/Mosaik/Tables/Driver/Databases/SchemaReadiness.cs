@@ -143,7 +143,7 @@ internal sealed class SchemaReadiness : IReadinessComponent, IDisposable
         {
             yield return Create(
                 "index-invalid-rows", FindingLevel.Degraded, "has rows that an index cannot read", NameRow(missed).Cause,
-                "Lookups in the index miss such rows, and a unique index admits their duplicates.", rowFix);
+                "The queries that involve such a row fail, and so do the writes that would duplicate it in a unique index.", rowFix);
         }
 
         Finding Create(string code, FindingLevel level, string state, string cause, string impact, string fix) => new(
