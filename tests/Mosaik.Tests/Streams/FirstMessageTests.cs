@@ -2,6 +2,7 @@ using Mosaik.Primitives;
 using Mosaik.Streams;
 using Mosaik.Streams.Protocol;
 using Mosaik.Testing;
+using Mosaik.Tests.Streams.Conformance;
 
 namespace Mosaik.Tests.Streams;
 
@@ -41,6 +42,24 @@ public sealed class FirstMessageTests : IDisposable
             Assert.True(_world.Time.GetElapsedTime(startedAt) < MaxWait);
         }
 
+        await SettleAsync();
+        Assert.All(consumers, static consumer => Assert.True(consumer.TryRead(out var reading) && reading == 21));
+    });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void A_waiting_consumer_with_a_ticket_gets_the_first_message(bool isTicketRequired) => _world.Run(async () =>
+    {
+        var (near, far) = (await StartAsync(), await StartAsync());
+        var jwt = new TestJwt(TestJwt.DefaultKey, TestJwt.DefaultIssuer, _world.Time);
+        Network[] nodes = [near, far];
+        Array.ForEach(nodes, node => node.Discovery.AddTicket(jwt.Issue(node.Local.Id, _world.Time.GetUtcNow().AddHours(1))));
+        var consumers = Array.ConvertAll(nodes, static node => node.Streams.Consume<int>(Stream));
+        await SettleAsync();
+        var sensor = await StartAsync();
+        SlowDown(sensor, far);
+        await using (var producer = sensor.Streams.Produce(Stream, new ProducerOptions<int> { Tickets = isTicketRequired ? [jwt] : [] }))
+            await producer.WriteAsync(21);
         await SettleAsync();
         Assert.All(consumers, static consumer => Assert.True(consumer.TryRead(out var reading) && reading == 21));
     });
