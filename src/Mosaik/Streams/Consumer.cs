@@ -16,7 +16,8 @@ namespace Mosaik.Streams;
 /// different producers interleave. When the queue is full, <see cref="ConsumerOptions{T}.QueueFullMode"/> determines
 /// whether the consumer stops reading from the network (backpressure) or drops the oldest messages.</para> <para>Only
 /// one read may be pending at a time, and all other members are thread-safe. A cancelled read does not consume a
-/// message.</para>
+/// message.</para> <para>A read throws <see cref="InvalidDataException"/> once if the consumer has skipped a message that it cannot
+/// deserialize. <see cref="ConsumerOptions{T}.SkipUndecodable"/> lists the exceptions.</para>
 /// </remarks>
 /// <typeparam name="T">The message type.</typeparam>
 public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncDisposable, IDisposable
@@ -82,6 +83,8 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     public override bool TryPeek([MaybeNullWhen(false)] out T item)
     {
         var found = _driver.Queue.TryPeek(out var delivery);
+        if (delivery.IsSkipMarker)
+            return _driver.TryTake(out item); // throws, so that a loop that only peeks cannot wait at the marker forever
         item = delivery.Message!; // not null if found is true
         return found;
     }

@@ -47,9 +47,13 @@ public sealed record ConsumerOptions<T>
     /// <summary>
     /// Whether to skip a message that cannot be deserialized or exceeds <see cref="MaxDatumBytes"/>, instead of closing
     /// the subscription. Each skipped message is counted and reported to <see cref="OnLoss"/>, and a warning is logged
-    /// at most once a minute. The default is true.
+    /// at most once a minute. The default is true, but a read then throws <see cref="InvalidDataException"/> once at the place
+    /// of that message. Setting this option, <see cref="OnLoss"/> or <see cref="QueueFullMode.DropOldest"/> prevents the exception.
     /// </summary>
-    public bool SkipUndecodable { get; init; } = true;
+    public bool SkipUndecodable { get; init => (field, HasSkipUndecodable) = (value, true); } = true;
+
+    /// <summary>Whether the application has set <see cref="SkipUndecodable"/>, and has thereby accepted the loss of such messages.</summary>
+    internal bool HasSkipUndecodable { get; private init; }
 
     /// <summary>
     /// A callback that is invoked when messages intended for this consumer are lost. It runs on the receive path, so it

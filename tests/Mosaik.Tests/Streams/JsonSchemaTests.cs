@@ -56,14 +56,17 @@ public sealed class JsonSchemaTests : IDisposable
         List<DatumLoss> losses = [];
         var producer = old.Streams.Produce("payments", new ProducerOptions<Payment> { Format = Json });
         var refusing = updated.Streams.Consume("payments", new ConsumerOptions<Renamed> { Format = Json, OnLoss = losses.Add });
+        var third = await _world.StartAsync();
+        var withoutCallback = third.Streams.Consume("payments", new ConsumerOptions<Renamed> { Format = Json });
         var declared = updated.Streams.Consume("payments", new ConsumerOptions<Declared> { Format = Json });
-        await _world.SyncAsync(old, updated);
+        await _world.SyncAsync(old, updated, third);
         await _world.WithinAsync(declared.When.Subscribed().WaitAsync());
         await producer.WriteAsync(new(1, 500));
         Assert.Equal([new Declared(1, 500)], await _world.TakeAsync(declared, 1));
         await _world.DelayAsync(20);
 
         Assert.Equal(0, refusing.Count);
+        Assert.False(withoutCallback.TryRead(out _)); // a refused producer fails no read, so a rollout can continue
         Assert.Contains("value.Cents", losses[0].Message, StringComparison.Ordinal);
         Assert.Contains("FormerName", Assert.Single(_log.Lines, line => line.Id == 3200).Text, StringComparison.Ordinal);
         Assert.Equal(FindingLevel.Degraded, Assert.Single(updated.Streams.ReadFindings(), finding => finding.Code == "type-mismatch").Level);

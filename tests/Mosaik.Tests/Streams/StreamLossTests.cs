@@ -54,6 +54,68 @@ public sealed class StreamLossTests : IDisposable
         Assert.Single(_log.Lines, l => l.Id == 3018);
     });
 
+    [Theory]
+    [InlineData("read"), InlineData("peek"), InlineData("batch"), InlineData("loop")]
+    public void A_read_throws_once_at_the_place_of_skipped_messages(string api) => _world.Run(async () =>
+    {
+        var (producer, consumer) = await ConnectAsync(new());
+        for (var round = 0; round < 2; round++) // the second skip is not logged, but throws too
+        {
+            foreach (var reading in new OldReading[] { new(1, 20), new(2, 20), new(3, 101), new(4, 20), new(5, 101), new(6, 20) })
+                await producer.WriteAsync(reading);
+            await _world.DelayAsync(1);
+            List<int> ids = [];
+            var error = await Assert.ThrowsAsync<InvalidDataException>(() => ReadAsync(ids));
+            Assert.Equal([1, 2], ids);
+            Assert.Matches("More than all of it.*OnLoss", error.Message);
+            await ReadAsync(ids);
+            Assert.Equal([1, 2, 4, 6], ids);
+        }
+
+        async Task ReadAsync(List<int> ids)
+        {
+            var batch = new NewReading[8];
+            await using var loop = consumer.GetAsyncEnumerator();
+            while (!ids.Contains(6))
+            {
+                if (api == "batch")
+                    ids.AddRange(batch[..await consumer.ReadBatchAsync(batch)].Select(static reading => reading.Id));
+                else if (api == "loop" && await loop.MoveNextAsync())
+                    ids.Add(loop.Current.Id);
+                else if (api == "read" || (consumer.TryPeek(out var next) && next is not null))
+                    ids.Add((await consumer.ReadAsync()).Id);
+                else
+                    Assert.Fail("The consumer has no message.");
+            }
+        }
+    });
+
+    [Fact]
+    public void An_oversized_message_fails_a_waiting_read_and_also_a_read_after_the_shutdown() => _world.Run(async () =>
+    {
+        var pair = await _world.PairAsync(consuming: new ConsumerOptions<byte[]> { MaxDatumBytes = 10 });
+        var waiting = pair.Consumer.ReadAsync().AsTask();
+        await pair.Producer.WriteAsync(new byte[100]);
+        Assert.Contains("Raise MaxDatumBytes", (await Assert.ThrowsAsync<InvalidDataException>(() => waiting)).Message, StringComparison.Ordinal);
+
+        await pair.Producer.WriteAsync(new byte[100]);
+        await _world.DelayAsync(1);
+        await pair.ConsumerNode.DisposeAsync();
+        Assert.Throws<InvalidDataException>(() => pair.Consumer.TryRead(out _));
+        await _world.WithinAsync(new ValueTask(pair.Consumer.Completion));
+    });
+
+    [Theory]
+    [InlineData(true), InlineData(false)]
+    public void A_consumer_that_has_accepted_losses_skips_without_an_exception(bool dropsOldest) => _world.Run(async () =>
+    {
+        ConsumerOptions<NewReading> options = dropsOldest ? new() { QueueFullMode = QueueFullMode.DropOldest } : new() { SkipUndecodable = true };
+        var (producer, consumer) = await ConnectAsync(options);
+        await producer.WriteAsync(new(1, 101));
+        await producer.WriteAsync(new(2, 20));
+        Assert.Equal(2, (await consumer.ReadAsync()).Id);
+    });
+
     [Fact]
     public void Read_ahead_prevents_loss_from_a_Rust_producer_during_a_pause() => _world.Run(async () =>
     {
@@ -137,6 +199,15 @@ public sealed class StreamLossTests : IDisposable
     }
 
     private ConsumerOptions<T> Options<T>() => new() { StreamId = Stream, OnLoss = _losses.Add };
+
+    private async Task<(Producer<OldReading> Producer, Consumer<NewReading> Consumer)> ConnectAsync(ConsumerOptions<NewReading> options)
+    {
+        var nodes = await _world.StartManyAsync(2);
+        var (producer, consumer) = (nodes[0].Streams.Produce<OldReading>(Stream), nodes[1].Streams.Consume(Stream, options));
+        await _world.SyncAsync(nodes);
+        await _world.WithinAsync(producer.When.Subscribed().WaitAsync());
+        return (producer, consumer);
+    }
 
     private async Task<(Consumer<T> Consumer, RawStreamPeer Raw)> ConsumerAsync<T>(ConsumerOptions<T> options)
     {

@@ -105,7 +105,7 @@ public sealed class WaitReasonTests : IDisposable
     public void A_consumer_that_skips_every_message_says_so() => Run(async (a, b) =>
     {
         var format = Mosaik.Primitives.DatumFormat.Json();
-        var consumer = b.Streams.Consume("prices", new ConsumerOptions<int> { Format = format });
+        var consumer = b.Streams.Consume("prices", new ConsumerOptions<int> { Format = format, SkipUndecodable = true });
         await a.Streams.Produce("prices", new ProducerOptions<string> { Format = format }).WriteAsync("cheap");
         await AssertCanceledAsync("no further message that this consumer can decode", async token => await consumer.ReadAsync(token));
     });

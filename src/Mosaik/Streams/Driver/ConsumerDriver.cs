@@ -154,13 +154,17 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
             return false;
         }
 
-        message = OnDequeued(delivery);
+        message = delivery.IsSkipMarker ? throw OnSkipMarkerDequeued() : OnDequeued(delivery);
         return true;
     }
 
     /// <summary>Dequeues as many available messages as fit into the buffer, and returns the count.</summary>
     public int TakeMany(Span<T> messages)
     {
+        // The order of these two checks ensures that no marker is among the counted items. Unlike Count, FreeCapacity takes no lock.
+        messages = messages[..Math.Min(messages.Length, Queue.Capacity - Queue.FreeCapacity)];
+        if (HasSkipMarker)
+            return TakeUntilSkip(messages);
         var buffer = default(InlineArray16<Delivery<T>>);
         Span<Delivery<T>> batch = buffer;
         var count = 0;

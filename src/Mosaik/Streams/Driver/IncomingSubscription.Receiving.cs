@@ -290,7 +290,7 @@ internal sealed partial class IncomingSubscription<T>
 
         _context.Metrics.RecordUndecodable(_consumer.Labels);
         var shouldLog = _logLimiter.ShouldLog(nameof(TryDecode), out var suppressed);
-        if (!shouldLog && _consumer.Options.OnLoss is null)
+        if (!shouldLog && _consumer.Options.OnLoss is null && !_consumer.NeedsSkipMarker)
             return false;
         var problem = DescribeDecodeFailure(failure, payload);
         if (shouldLog)
@@ -300,6 +300,7 @@ internal sealed partial class IncomingSubscription<T>
         }
 
         _consumer.ReportLoss(ProducerId, DatumLossCause.Undecodable, problem);
+        _consumer.MarkSkip(problem);
         return false;
     }
 
@@ -322,6 +323,7 @@ internal sealed partial class IncomingSubscription<T>
         if (_logLimiter.ShouldLog(nameof(OnTooLarge), out var suppressed))
             StreamsLog.TooLargeSkipped(_context.Logger, _consumer.Name, ProducerId, problem, suppressed);
         _consumer.ReportLoss(ProducerId, DatumLossCause.TooLarge, problem);
+        _consumer.MarkSkip(problem);
         if (_consumer.Options.ReceiveHooks is { } hooks)
             EnqueueMarker(hooks.CreateLossMarker(ProducerId));
     }
