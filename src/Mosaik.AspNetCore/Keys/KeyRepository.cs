@@ -231,7 +231,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     /// Initializes an empty map with the keys of <see cref="PreviousRepository"/>, so that users stay signed in even if the application did
     /// not call ImportExistingKeys. The previous repository is never written, and is no longer read once the map has keys.
     /// </summary>
-    /// <returns>The previous repository's elements. Null if it has no readable key, or if this is not the active repository.</returns>
+    /// <returns>The previous repository's elements. Null if it has no key, or if this is not the active repository.</returns>
+    /// <exception cref="KeysUnavailableException">The previous repository cannot be read.</exception>
     private IReadOnlyCollection<XElement>? ImportPreviousKeys()
     {
         if (PreviousRepository is not { } previousRepository || ManagementOptions.XmlRepository != this)
@@ -249,7 +250,10 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         catch (Exception error)
         {
             NotAdopted(_logger, error, Describe(previousRepository), name);
-            return null;
+
+            // An empty key ring would get a new key, after which the previous keys would never be imported.
+            throw new KeysUnavailableException(
+                $"The map \"{name}\" has no Data Protection keys, and {Describe(previousRepository)} cannot be read. Restore it, or remove the call that configures it.", error);
         }
     }
 
@@ -410,9 +414,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         + "exchanged with that repository, so a rollback may sign out users. Add ImportExistingKeys() to use both during the migration.")]
     private static partial void Adopted(ILogger logger, string repository, string map);
 
-    [LoggerMessage(7308, LogLevel.Warning,
-        "PersistKeysToMosaik overrides {Repository}, which cannot be read, so the map \"{Map}\" starts without its keys and existing cookies are "
-        + "rejected. Restore that repository and add ImportExistingKeys(), or remove the call that configures it.")]
+    [LoggerMessage(7308, LogLevel.Error,
+        "PersistKeysToMosaik overrides {Repository}, which cannot be read, so the map \"{Map}\" stays empty, and no data can be protected. "
+        + "Restore that repository. To abandon its keys, remove the call that configures it.")]
     private static partial void NotAdopted(ILogger logger, Exception error, string repository, string map);
 
     [LoggerMessage(7203, LogLevel.Warning,

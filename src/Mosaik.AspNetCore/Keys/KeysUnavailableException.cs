@@ -2,8 +2,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.AspNetCore.Keys;
 
-/// <summary>Thrown during a rollout while too few replicas have opened the map that stores the Data Protection keys.</summary>
-internal sealed class KeysUnavailableException(string message) : MosaikException(message)
+/// <summary>Thrown while the map of the Data Protection keys is empty, and either too few replicas have opened it or the previous repository cannot be read.</summary>
+internal sealed class KeysUnavailableException(string message, Exception? cause = null) : MosaikException(message, cause)
 {
     public override bool IsTransient => true;
 }

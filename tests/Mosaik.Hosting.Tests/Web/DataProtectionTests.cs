@@ -1,9 +1,12 @@
 using System.Security.Cryptography;
+using System.Xml.Linq;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.DataProtection.Repositories;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Mosaik.Hosting.Tests.Web;
 
@@ -96,6 +99,34 @@ public sealed class DataProtectionTests : IDisposable
     }
 
     [Fact]
+    public async Task A_new_map_gets_no_key_while_the_repository_that_it_overrides_is_unreadable()
+    {
+        var (cookie, log) = (WithPreviousRelease(static protector => protector.Protect("ann")), new CapturedLog());
+        var previous = new RemoteRepository(Previous) { IsDown = true };
+        using (var host = Build())
+        {
+            await host.StartAsync();
+            var error = Assert.Throws<CryptographicException>(() => ProtectorOf(host.Services).Protect("bob"));
+            Assert.Contains("remove the call that configures it", error.InnerException?.Message);
+            previous.IsDown = false;
+            Assert.Equal("ann", ProtectorOf(host.Services).Unprotect(cookie));
+            await log.UntilAsync("Copied 1");
+            await host.StopAsync();
+        }
+
+        previous.IsDown = true; // a map that has keys no longer needs that repository
+        using var restarted = Build();
+        await restarted.StartAsync();
+        Assert.Equal("ann", ProtectorOf(restarted.Services).Unprotect(cookie));
+        await restarted.StopAsync();
+
+        IHost Build() => Hosts.Build(
+            services => services.AddSingleton<ILoggerProvider>(log).AddMosaik("shop", Hosts.FastShutdown).Services.AddDataProtection().SetApplicationName("shop")
+                .AddKeyManagementOptions(options => options.XmlRepository = previous).PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Timeout }),
+            "Replicas=1", $"Key={Hosts.GroupKey}", $"DataDirectory={Path.Combine(_folder.FullName, "a")}");
+    }
+
+    [Fact]
     public async Task An_import_without_a_previous_repository_fails_the_start()
     {
         using var host = Server("a", static protection => protection.ImportExistingKeys());
@@ -160,4 +191,11 @@ public sealed class DataProtectionTests : IDisposable
         services => configure(services.AddMosaik("shop", Hosts.FastShutdown).Services.AddDataProtection().SetApplicationName("shop")
             .PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Timeout })),
         ["Replicas=1", $"Key={Hosts.GroupKey}", $"DataDirectory={Path.Combine(_folder.FullName, volume)}", .. settings]);
+
+    private sealed class RemoteRepository(DirectoryInfo directory) : FileSystemXmlRepository(directory, NullLoggerFactory.Instance)
+    {
+        public bool IsDown { get; set; }
+
+        public override IReadOnlyCollection<XElement> GetAllElements() => IsDown ? throw new IOException("The server is down.") : base.GetAllElements();
+    }
 }
