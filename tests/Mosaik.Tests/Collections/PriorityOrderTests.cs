@@ -29,6 +29,24 @@ public sealed partial class PriorityOrderTests
     }
 
     [Fact]
+    public void Equal_priorities_are_in_the_hash_order_of_their_keys_unless_the_priority_breaks_the_tie()
+    {
+        using var world = new CollectionWorld();
+        world.Run(async () =>
+        {
+            var collections = (await world.JoinAsync()).Collections;
+            var keys = Enumerable.Range(0, 20).Select(static price => new Cheapest(price)).ToArray();
+            var (set, queue) = (collections.Set<Cheapest>("set"), collections.PriorityQueue<int, Cheapest, int>("ties"));
+            var ordered = collections.PriorityQueue<(int, int), Cheapest, int>("ordered");
+            await set.AddManyAsync(keys);
+            await queue.SetManyAsync(keys.Select(static key => new PriorityEntry<int, Cheapest, int>(1, key, 0)));
+            await ordered.SetManyAsync(keys.Select(static key => new PriorityEntry<(int, int), Cheapest, int>((1, key.Price), key, 0)));
+            Assert.Equal(set.ToList(), queue.Ascending().Select(static entry => entry.Key));
+            Assert.Equal(keys, ordered.Ascending().Select(static entry => entry.Key));
+        });
+    }
+
+    [Fact]
     public void A_priority_that_its_comparer_orders_differently_is_refused_unless_the_order_is_set()
     {
         using var world = new CollectionWorld();

@@ -11,8 +11,8 @@ namespace Mosaik.Collections;
 /// An immutable snapshot of a priority queue. Taking a snapshot copies nothing, and keeping one costs only memory.
 /// </summary>
 /// <remarks>
-/// Entries are in ascending order of priority. Entries with equal priority have the same order on all members, but that order is not the
-/// insertion order. Keys and values of a reference type are shared by all readers on this node, so do not modify them.
+/// Entries are in ascending order of priority. Entries with equal priority have the same order on all members, but that is neither the
+/// insertion order nor that of the keys' <c>IComparable</c>. Keys and values of a reference type are shared by all readers on this node, so do not modify them.
 /// </remarks>
 /// <typeparam name="TPriority">The type of the priorities.</typeparam>
 /// <typeparam name="TKey">The type of the keys.</typeparam>
