@@ -149,7 +149,8 @@ internal sealed partial class ApplicationWorld
 
         await CheckAsync();
 
-        bool IsRefused() => point.IsMigrated != _isMigrated && _pods.Exists(static pod => pod.Findings.Any(static finding => finding.Code == "restore-required"));
+        bool IsRefused() => _pods.SelectMany(static pod => pod.Findings).Any(finding => finding.Code == "restore-required"
+            && (point.IsMigrated != _isMigrated || $"{finding}".Contains("the backup cannot prove", StringComparison.Ordinal)));
     }
 
     // Runs 'mosaik backup restore --all' while the clients and the workers continue.

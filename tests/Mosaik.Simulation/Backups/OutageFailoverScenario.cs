@@ -7,7 +7,7 @@ namespace Mosaik.Simulation.Backups;
 internal static class OutageFailoverScenario
 {
     private const string Exact = "a restore has the state of its time or reports a doubt", Dated = "a new leader dates writes by their own times";
-    private const string DoubtCode = "restore-in-doubt";
+    private const string DoubtCode = "restore-in-doubt", Refusal = "the backup cannot prove";
 
     public static IWorld World { get; } = new BackupWorldKind(
         "restore-outages", "leaders change during an outage of the store; a restore has the state of its time, or names the interval in doubt", RunAsync);
@@ -55,8 +55,22 @@ internal static class OutageFailoverScenario
         foreach (var point in points.Append(last))
         {
             world.SetRestoreFrom(BackupWorld.MainUrl, point.Time);
+            cluster = await world.StartClusterAsync();
+            await world.EventuallyAsync(() => cluster[0].IsReady || cluster[0].IsUnreadyBecause(Refusal), Exact, "the time is restored or refused");
+            if (cluster[0].IsReady)
+            {
+                world.RequireState(cluster, point.State, Exact);
+                await world.StopAsync(cluster, crashes: false);
+                continue;
+            }
+
+            var times = CheckDoubt(world, $"{cluster[0].Node.CheckReadiness()}", point.Time, knowsTimes || point == last);
+            world.Require(times.Count > 2 && times[2] < point.Time, Exact, "the refusal names no earlier time");
+            await world.StopAsync(cluster, crashes: false);
+            world.SetRestoreFrom(BackupWorld.MainUrl, times[2]);
             cluster = await world.DeployAsync();
-            Check(world, cluster, point, knowsTimes || point == last);
+            var state = cluster[0].Read();
+            world.Require(!cluster[0].Reports(DoubtCode) && state.SequenceEqual(point.State.Take(state.Count)), Exact, "the named time is not restored exactly");
             await world.StopAsync(cluster, crashes: false);
         }
     }
@@ -70,9 +84,15 @@ internal static class OutageFailoverScenario
             return;
         }
 
+        CheckDoubt(world, $"{doubt}", point.Time, knowsTime);
+    }
+
+    private static List<DateTimeOffset> CheckDoubt(BackupWorld world, string doubt, DateTimeOffset time, bool knowsTime)
+    {
         world.Require(!knowsTime, Dated, $"the restore is in doubt: {doubt}");
-        var times = $"{doubt}".Split(' ', ',').Where(static word => word is ['2', .., 'Z']).Select(BackupLocation.ParseTime).ToList();
-        world.Require(times is [var from, var to] && from <= point.Time && point.Time < to, Exact, $"{doubt} names no interval around {point.Time:O}");
+        var times = doubt.Split(' ', ',').Where(static word => word is ['2', .., 'Z']).Select(BackupLocation.ParseTime).ToList();
+        world.Require(times is [var from, var to, ..] && from <= time && time < to, Exact, $"{doubt} names no interval around {time:O}");
+        return times;
     }
 
     private static ulong FindEndOfBackup(SimulatedStore store) => Math.Max(

@@ -114,10 +114,10 @@ public sealed partial class ExactRestoreTests : IDisposable
         await (await StartAsync(options with { RestoreFrom = $"{Url}@{TimePattern.Match(refusal).Value}" })).AssertOrdersAsync(1);
     });
 
-    [Theory, InlineData(false), InlineData(true)]
-    public void The_later_writes_of_another_group_prove_a_time_only_for_a_group_that_was_idle(bool isStalled) => _world.Run(async () =>
+    [Theory, InlineData(false, 1), InlineData(true, 1), InlineData(false, 3), InlineData(true, 3)]
+    public void The_later_writes_of_another_group_prove_a_time_only_for_a_group_that_was_idle(bool isStalled, int replicas) => _world.Run(async () =>
     {
-        var shop = await StartAsync(new(), replicas: 3);
+        var shop = await StartAsync(new(), replicas);
         await shop.OrderAsync(1);
         await shop.Visits[0].SetAsync(0, 0);
         await WaitAsync(150);
@@ -129,7 +129,7 @@ public sealed partial class ExactRestoreTests : IDisposable
         }
 
         var options = new NetworkOptions { RestoreFrom = $"{Url}@{Now}", RestoreReplaces = Name };
-        for (var i = 1; i < 8; i++, await WaitAsync(10))
+        for (var i = 1; i < 6; i++, await WaitAsync(1))
             await shop.Visits[0].SetAsync(i, i);
         shop.Crash();
         await WaitAsync(1);
@@ -138,6 +138,65 @@ public sealed partial class ExactRestoreTests : IDisposable
         if (isStalled)
             options = options with { RestoreFrom = $"{Url}@{TimePattern.Match(await AssertRefusedAsync(options, "the backup lacks writes")).Value}" };
         await (await StartAsync(options)).AssertOrdersAsync(1);
+    }, TimeSpan.FromHours(1));
+
+    [Theory, InlineData(1), InlineData(3)]
+    public void A_time_after_the_first_write_of_a_group_that_has_never_uploaded_is_refused(int replicas) => _world.Run(async () =>
+    {
+        var shop = await StartAsync(new(), replicas);
+        await shop.Visits[0].SetAsync(0, 0);
+        await WaitAsync(10);
+        var directory = Assert.IsType<string>(shop.Nodes[0].Groups.Context.Backup?.GetOpenGroups().Single(static group => group.Name == "orders").GroupDirectory);
+        _store.IsDown = name => name == BackupNames.GetEpochRecordName(directory, 1);
+        await shop.OrderAsync(1);
+        var options = new NetworkOptions { RestoreFrom = $"{Url}@{Now}", RestoreReplaces = Name };
+        await WaitAsync(6);
+        await shop.Visits[0].SetAsync(1, 1);
+        await WaitAsync(2);
+        shop.Crash();
+        await WaitAsync(1);
+        _store.IsDown = static _ => false;
+
+        var refusal = await AssertRefusedAsync(options, "the backup lacks writes");
+        await (await StartAsync(options with { RestoreFrom = $"{Url}@{TimePattern.Match(refusal).Value}" })).AssertOrdersAsync();
+    }, TimeSpan.FromHours(1));
+
+    [Fact]
+    public void The_names_of_the_frozen_records_are_unchanged()
+    {
+        var (names, epoch) = (File.ReadAllLines(Repository.Vectors("backup-records-1.txt")), new EpochName("000102030405060708090a0b0c0d0e0f", 1, "history"));
+        Assert.Equal(names[0], BackupNames.GetMissingGroupName("000102030405060708090a0b0c0d0e0f", 1_735_689_600_000));
+        Assert.Equal(names[1], BackupNames.GetIdleName(epoch, (10, 12)));
+        var index = Assert.Single(BackupIndex.ParseAll([names[1]]));
+        Assert.Equal((8UL, 12UL), (index.SkipIdleEntries(epoch, 8), index.SkipIdleEntries(epoch, 9)));
+    }
+
+    [Fact]
+    public void A_time_in_doubt_is_refused_and_both_ends_of_the_interval_restore_exactly() => _world.Run(async () =>
+    {
+        var shop = await StartAsync(new(), replicas: 3);
+        await shop.OrderAsync(1);
+        await shop.OrderAsync(2);
+        _store.IsDown = static _ => true;
+        await shop.OrderAsync(3);
+        var time = Now;
+
+        // The next leader cannot date the writes of a map.
+        await shop.Nodes.SelectMany(static node => node.Groups.Drivers).Single(static driver => driver is { Backup.Name: "orders", Status.Current.Core.IsLeader: true }).StepDownAsync();
+        await WaitAsync(30);
+        _store.IsDown = static _ => false;
+        await WaitAsync(30);
+        await shop.OrderAsync(4);
+        shop.Crash();
+
+        var options = new NetworkOptions { RestoreFrom = $"{Url}@{time}", RestoreReplaces = Name };
+        var refusal = await AssertRefusedAsync(options, "the backup cannot prove the state of that time");
+        var times = TimePattern.Matches(refusal);
+        Assert.Contains($"choose {times[2].Value}", refusal, StringComparison.Ordinal);
+        shop = await StartAsync(options with { RestoreFrom = $"{Url}@{times[2].Value}" });
+        await shop.AssertOrdersAsync(1, 2);
+        shop.Crash();
+        await (await StartAsync(new() { RestoreFrom = $"{Url}@{times[1].Value}", RestoreReplaces = Name })).AssertOrdersAsync(1, 2, 3);
     }, TimeSpan.FromHours(1));
 
     [Theory, InlineData(1), InlineData(3)]

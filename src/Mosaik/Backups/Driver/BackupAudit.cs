@@ -12,8 +12,7 @@ namespace Mosaik.Backups.Driver;
 /// release, or writes to a directory that only the leader can see.
 /// </summary>
 /// <remarks>
-/// <para><see cref="ScheduleCheck"/> takes the newest committed write as a sample, waits a minute, and polls the backup store until it appears.
-/// A missing sample is recorded in the store, where the group would otherwise look idle to a restore.</para>
+/// <para><see cref="ScheduleCheck"/> takes the newest committed write as a sample, waits a minute, and polls the backup store until it appears.</para>
 /// <para><see cref="StartReadTest"/> only tests that this node can read the store at all.</para>
 /// <para><see cref="ProveAsync"/> runs on any member before an early snapshot replaces its log.</para>
 /// </remarks>
@@ -51,7 +50,7 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     public void ScheduleCheck(GroupHistory history, ulong index)
     {
         if (_nextSample?.History.Id != history.Id)
-            _nextSample = new Sample(history, group.Context.Now, group.UnixTimeMs);
+            _nextSample = new Sample(history, group.Context.Now);
         _nextSample.Index = index;
         StartNextCheck();
     }
@@ -83,6 +82,24 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
                 GroupsLog.SnapshotNotBackedUp(context.Logger, context.GroupId);
             await context.Loop.PostAsync(() => check.IsProven = isProven).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>Returns an index up to which the backup is complete, or null. An index below <paramref name="wantedIndex"/> is its end.</summary>
+    public async Task<ulong?> FindEndAsync(GroupHistory history, ulong wantedIndex, CancellationToken cancellationToken)
+    {
+        // One request usually suffices, because a linked object states that all earlier entries were restorable.
+        if (_verifiedEpoch is { } known && known.Record.History.Id == history.Id
+            && await reader.ListLogsAsync(known.Name, afterIndex: ulong.MaxValue, cancellationToken).ConfigureAwait(false) is [{ IsLinked: true } newest]
+            && newest.LastIndex >= wantedIndex)
+            return newest.LastIndex;
+
+        // The backup has one section (epoch) per Raft log. It consists of snapshots and a gapless chain of the log entries after them.
+        var contents = await reader.ReadIndexAsync(group.GroupDirectory, cancellationToken).ConfigureAwait(false);
+        if (contents.FindEpoch(history) is not { } epoch)
+            return null;
+        var endIndex = (await reader.FindEpochEndAsync(contents, epoch.Name, cancellationToken).ConfigureAwait(false))?.Chain.EndIndex;
+        _verifiedEpoch = endIndex >= wantedIndex ? epoch : null;
+        return endIndex;
     }
 
     private void StartNextCheck()
@@ -136,16 +153,7 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         try
         {
-            if (await FindEndAsync(sample.History, sample.Index, group.StopToken).ConfigureAwait(false) >= sample.Index)
-                return true;
-            if (!sample.IsRecorded && (await reader.ReadIndexAsync(group.GroupDirectory, group.StopToken).ConfigureAwait(false)).FindEpoch(sample.History) is { } epoch)
-            {
-                var name = BackupNames.GetMissingName(epoch.Name, sample.Index, sample.UnixTimeMs);
-                await reader.Client.UnencryptedClient.WriteAsync(name, body: default, group.StopToken).ConfigureAwait(false);
-                sample.IsRecorded = true;
-            }
-
-            return false;
+            return await FindEndAsync(sample.History, sample.Index, group.StopToken).ConfigureAwait(false) >= sample.Index;
         }
         catch (BackupException error)
         {
@@ -154,29 +162,9 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
         }
     }
 
-    /// <summary>Returns an index up to which the backup is complete, or null. An index below <paramref name="wantedIndex"/> is its end.</summary>
-    private async Task<ulong?> FindEndAsync(GroupHistory history, ulong wantedIndex, CancellationToken cancellationToken)
-    {
-        // One request usually suffices, because a linked object states that all earlier entries were restorable.
-        if (_verifiedEpoch is { } known && known.Record.History.Id == history.Id
-            && await reader.ListLogsAsync(known.Name, afterIndex: ulong.MaxValue, cancellationToken).ConfigureAwait(false) is [{ IsLinked: true } newest]
-            && newest.LastIndex >= wantedIndex)
-            return newest.LastIndex;
-
-        // The backup has one section (epoch) per Raft log. It consists of snapshots and a gapless chain of the log entries after them.
-        var contents = await reader.ReadIndexAsync(group.GroupDirectory, cancellationToken).ConfigureAwait(false);
-        if (contents.FindEpoch(history) is not { } epoch)
-            return null;
-        var endIndex = (await reader.FindEpochEndAsync(contents, epoch.Name, cancellationToken).ConfigureAwait(false))?.Chain.EndIndex;
-        _verifiedEpoch = endIndex >= wantedIndex ? epoch : null;
-        return endIndex;
-    }
-
-    /// <summary>The writes between the starts of two checks. The times are those of the first write, and the index is that of the last.</summary>
-    private sealed record Sample(GroupHistory History, TimeSpan CommittedAt, long UnixTimeMs)
+    /// <summary>The writes between the starts of two checks. The time is that of the first write, and the index is that of the last.</summary>
+    private sealed record Sample(GroupHistory History, TimeSpan CommittedAt)
     {
         public ulong Index { get; set; }
-
-        public bool IsRecorded { get; set; }
     }
 }

@@ -249,7 +249,7 @@ internal sealed partial class BackupReader(BackupClient client)
 
         // If the backup resumes at a later index, the entries in between were never uploaded. Such a gap is reported, but is not an error.
         var expectedEndIndex = index.FindNextInEpoch(snapshot)?.Index ?? storedLogs.LastOrDefault()?.LastIndex ?? endIndex;
-        var precedesGap = wantsLaterTime && endIndex < expectedEndIndex;
+        var precedesGap = wantsLaterTime && index.SkipIdleEntries(point.Epoch.Name, endIndex) < expectedEndIndex;
 
         // Cut the log off at maxTime.
         LogObjectName[] requiredLogs = [.. point.Logs.TakeWhile(log => timeline.Includes(log.LastIndex, log.FirstTime))];
@@ -257,16 +257,20 @@ internal sealed partial class BackupReader(BackupClient client)
         // A timestamp that later entries contradict does not prove that the point reaches maxTime.
         var endTime = requiredLogs.Select(static log => (Index: log.LastIndex, Time: log.LastTime)).Append((snapshot.Index, snapshot.Time))
             .Where(end => end.Index > timeline.MinIndex || end.Time <= maxTime).Max(static end => (long?)end.Time) ?? candidate.Time;
+
+        // The wrong clock of a later epoch does not matter if this epoch passes maxTime, and no later epoch contradicts its end.
+        var epochEndTime = storedLogs.Select(static log => log.LastTime).Concat(snapshots.Select(static s => s.Time)).Max();
+        var containsTime = epochEndTime > maxTime && index.Snapshots.All(s => s.Epoch.Number <= candidate.Epoch.Number || s.Time >= epochEndTime);
         return point with
         {
             Time = Math.Min(maxTime, endTime),
-            EndTime = storedLogs.Select(static log => log.LastTime).Concat(snapshots.Select(static s => s.Time)).Max(),
+            EndTime = epochEndTime,
             MissingSince = index.FindMissingTime(point.Epoch.Name, afterIndex: Math.Max(snapshots[^1].Index, storedLogs.LastOrDefault()?.LastIndex ?? 0)),
             MinIndex = timeline.MinIndex,
             Logs = requiredLogs,
             PrecedesGap = precedesGap,
             LastWriteTime = lastWriteTime,
-            TimeWarning = timeline.FindWarning() ?? index.FindTimeWarning(maxTime),
+            TimeWarning = timeline.FindWarning() ?? (containsTime ? null : index.FindTimeWarning(maxTime)),
         };
     }
 

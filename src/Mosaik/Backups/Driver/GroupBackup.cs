@@ -26,6 +26,7 @@ internal sealed class GroupBackup : IGroupBackup
     private readonly CancellationTokenSource _stopSource = new();
     private readonly TaskSet _tasks;
     private readonly BackupAudit? _audit;
+    private readonly MissingWriteWatch? _missingWrites;
     private readonly ReplacementWatch? _replacementWatch;
     private volatile Uploader? _uploader, _previousUploader;
     private bool _hasFinalFlushStarted;
@@ -38,8 +39,13 @@ internal sealed class GroupBackup : IGroupBackup
         Components = components;
         StopToken = _stopSource.Token;
         _tasks = new TaskSet(context.Scheduler);
-        _audit = nodeBackup.Destination is { } destination ? new BackupAudit(this, destination) : null;
-        _replacementWatch = nodeBackup.Destination is null ? null : new ReplacementWatch(this, nodeBackup.Destination);
+        if (nodeBackup.Destination is { } destination)
+        {
+            _audit = new BackupAudit(this, destination);
+            _missingWrites = new MissingWriteWatch(this, destination, _audit);
+            _replacementWatch = new ReplacementWatch(this, destination);
+        }
+
         Restore = new GroupRestore(this, new RestorePlanner(this));
         Rollback = new GroupRollback(this);
     }
@@ -173,7 +179,11 @@ internal sealed class GroupBackup : IGroupBackup
 
         var history = FindHistoryToBackUp(gate);
         if (history is not null && History?.Id != history.Id)
+        {
             _audit?.ScheduleCheck(history, index: 1); // a new history's first entry must reach the store
+            _missingWrites?.OnHistory(history);
+        }
+
         History = history;
 
         ReplaceSnapshotAfterRepair(raft);
@@ -226,6 +236,9 @@ internal sealed class GroupBackup : IGroupBackup
         var exclusionReason = IsMigrationPending() ? "its migration is not complete" : null;
         return status with { ExclusionReason = exclusionReason, CheckError = _audit?.ReadTestError?.Message };
     }
+
+    /// <summary>Returns the index up to which this member's uploader knows that the store has a history, or 0. Thread-safe.</summary>
+    public ulong FindUploadedIndex(GroupHistory history) => _uploader is { } uploader && uploader.History.Id == history.Id ? uploader.RestorableIndex : 0;
 
     /// <summary>Uploads the buffered writes without waiting for <c>BackupInterval</c>. Thread-safe.</summary>
     public void SkipInterval() => _uploader?.SkipInterval();
@@ -329,8 +342,10 @@ internal sealed class GroupBackup : IGroupBackup
         // A recovery starts another history in a new term, and commits entries before EndStep can close the uploader.
         if (_uploader is { IsClosed: false } uploader && uploader.Term == raft.Term)
         {
-            if (uploader.Capture(firstIndex, lastIndex))
-                _replacementWatch?.OnWrite();
+            if (!uploader.Capture(firstIndex, lastIndex))
+                return;
+            _replacementWatch?.OnWrite();
+            _missingWrites?.OnCommit(uploader.History, lastIndex);
             return;
         }
 
@@ -344,6 +359,7 @@ internal sealed class GroupBackup : IGroupBackup
             if (!UploadCore.IsWrite(Components.Machine, entry.Bytes.Span))
                 continue;
             audit.ScheduleCheck(history, index);
+            _missingWrites?.OnCommit(history, index);
             return;
         }
     }

@@ -17,6 +17,7 @@ internal sealed class NodeRestores(NetworkGroups groups)
 
     private Survey<List<string>>? _migrations;
     private Survey<long>? _end;
+    private Survey<long?>? _exactTime;
     private volatile List<(string Directory, string Description)> _unopenedGroups = [];
     private long _operatorDeadlineTicks;
     private bool _hasListedUnopenedGroups;
@@ -46,6 +47,15 @@ internal sealed class NodeRestores(NetworkGroups groups)
     /// <inheritdoc cref="RestoreSurvey.FindEndAsync"/>
     public Task<long> FindEndAsync(BackupReader reader, DateTimeOffset time, CancellationToken cancellationToken) =>
         Share(ref _end, reader, time, token => RestoreSurvey.FindEndAsync(reader, time, token)).WaitAsync(cancellationToken);
+
+    /// <summary>Returns an earlier time that restores all open groups exactly, or null.</summary>
+    public Task<long?> FindExactTimeAsync(BackupReader reader, DateTimeOffset time, CancellationToken cancellationToken)
+    {
+        var directories = groups.Drivers.Select(static driver => driver.Backup).OfType<GroupBackup>()
+            .Where(static group => !group.IsStateless).Select(static group => group.GroupDirectory).ToList();
+        return Share(ref _exactTime, reader, time, token => RestoreSurvey.FindExactTimeAsync(reader, directories, time.ToUnixTimeMilliseconds(), token))
+            .WaitAsync(cancellationToken);
+    }
 
     /// <summary>Gives the cluster its next <see cref="ClusterName"/> once this node serves, if <c>RestoreReplaces</c> has the current one.</summary>
     public async Task RetireNameAsync(BackupReader destination, string setting, CancellationToken stopToken)

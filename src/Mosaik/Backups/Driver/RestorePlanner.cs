@@ -128,6 +128,15 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         if (facts.Point is null)
             await _nameSearch.ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);
 
+        // Nobody confirms this plan, unlike that of 'mosaik backup restore'.
+        if (facts.Point is { RequestedTime: { } requestedTime } candidate && !groupBackup.IsStateless && RestorePlanCore.FindDoubt(candidate) is { } doubt
+            && RestorePlanCore.Decide(facts).Action != RestoreAction.Refuse)
+        {
+            var exactTime = await groupBackup.NodeBackup.Restores.FindExactTimeAsync(reader, requestedTime, stopToken).ConfigureAwait(false);
+            throw CreateMismatchException($"the backup cannot prove the state of that time, because {doubt}; "
+                + $"choose {(exactTime is { } exact ? BackupLocation.FormatTime(exact) : "a later time")}, or remove the time to restore the latest state");
+        }
+
         // A group that starts empty also adopts the predecessor's ids. A plan that is refused anyway writes no challenge to the store.
         _hasPredecessor = predecessor is not null;
         if (predecessor is not null && groupBackup.NodeBackup is { Destination: { } destination, Challenge: { } challenge }

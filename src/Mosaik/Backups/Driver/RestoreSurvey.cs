@@ -32,6 +32,13 @@ internal static class RestoreSurvey
             return facts with { MayGapBeEmpty = point.PrecedesGap && await reader.HasLeaderChangedAfterAsync(point, cancellationToken).ConfigureAwait(false) };
         }
 
+        if (point is null && time is not null && !isRunning && !group.IsStateless)
+        {
+            var prefix = BackupNames.GetMissingGroupPrefix(group.GroupDirectory);
+            var names = await reader.Client.ListAsync(prefix, cancellationToken).ConfigureAwait(false);
+            facts = facts with { MissingSince = names.Min(name => BackupNames.ParseTime(name[prefix.Length..])) };
+        }
+
         // A collection's migration runs again from its restored source. A group's migration does so only if the group has no backup.
         var precedesMigration = isRunning ? group.Rollback.IsMigrationTarget : group.Context.Migrator is not null;
         if (!precedesMigration && point is not null && time is { } requestedTime && !group.IsStateless && !group.Context.Options.AllowEmptyStart)
@@ -98,6 +105,35 @@ internal static class RestoreSurvey
                 return 0; // such a group proves nothing, and reports the error when it is restored itself
             }
         }
+    }
+
+    /// <summary>Searches backwards from a time for one at which none of the groups is in doubt. Returns null if it finds none.</summary>
+    public static async Task<long?> FindExactTimeAsync(BackupReader reader, List<string> directories, long time, CancellationToken cancellationToken)
+    {
+        const int MaxSteps = 16;
+        for (var step = 0; step < MaxSteps; step++)
+        {
+            var candidate = time;
+            foreach (var batch in directories.Chunk(MaxParallelGroups))
+            {
+                try
+                {
+                    var at = DateTimeOffset.FromUnixTimeMilliseconds(candidate);
+                    var points = await Task.WhenAll(batch.Select(directory => reader.FindRestorePointAsync(directory, at, cancellationToken))).ConfigureAwait(false);
+                    time = points.OfType<RestorePoint>().Where(static point => RestorePlanCore.FindDoubt(point) is not null)
+                        .Select(point => Math.Min(point.Time, candidate - 1)).Append(time).Min();
+                }
+                catch (BackupException error) when (!error.IsTransient)
+                {
+                    return null; // the candidate has expired or is damaged, which a restore to that time would report
+                }
+            }
+
+            if (time == candidate)
+                return time;
+        }
+
+        return null;
     }
 
     /// <summary>Returns the directories of the groups that had data at a time, and whose migration was not complete yet.</summary>

@@ -83,6 +83,9 @@ internal sealed partial class Uploader
     /// <inheritdoc cref="UploadCore.BehindSince"/>
     public TimeSpan? BehindSince => WithLockedCore(static core => core.BehindSince);
 
+    /// <inheritdoc cref="UploadCore.RestorableIndex"/>
+    public ulong RestorableIndex => WithLockedCore(static core => core.RestorableIndex);
+
     private TimeSpan Now => _groupBackup.Context.Now;
 
     private bool HasSnapshot => _lastSnapshot.Time != 0;
@@ -166,6 +169,10 @@ internal sealed partial class Uploader
             // After a graceful stop, no later restore may discard the uploaded writes.
             if (record.AwaitsCommit && _groupBackup.IsStopping && HasSnapshot)
                 await NodeBackup.Committer.CommitAsync(_reader, record, stopSource.Token).ConfigureAwait(false);
+
+            // The next leader may lack these entries. Its snapshot then follows a gap, which a restore must know to be empty.
+            if (!_isCanceled && WithLockedCore(static core => core.IdleRange) is { } idleRange)
+                await RecordIdleAsync(epoch, idleRange, stopSource.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException || (error is BackupException && _isClosed))
         {
@@ -188,6 +195,19 @@ internal sealed partial class Uploader
         }
 
         await _groupBackup.Context.Loop.PostAsync(() => _groupBackup.OnUploaderExited(this)).ConfigureAwait(false);
+    }
+
+    private async Task RecordIdleAsync(EpochName epoch, (ulong First, ulong Last) range, CancellationToken stopToken)
+    {
+        try
+        {
+            var client = _reader.Client.UnencryptedClient with { ShouldRetry = null };
+            await client.WriteAsync(BackupNames.GetIdleName(epoch, range), body: default, stopToken).ConfigureAwait(false);
+        }
+        catch (BackupException error)
+        {
+            _groupBackup.LogFailure(error); // without the record, a restore only refuses more times
+        }
     }
 
     private async Task CommitRestoreAsync(EpochRecord record, CancellationToken stopToken)
@@ -282,6 +302,13 @@ internal sealed partial class Uploader
         _isSnapshotRequested = false;
         var commitPosition = _raft.Committed;
         var config = _raft.CommittedConfigEntry?.Entry;
+
+        // This leader can vouch for the part of a gap that its log has.
+        var (log, lastIndex) = (_groupBackup.Components.Log, commitPosition.Index.Value);
+        var firstIndex = log.Available.Start.Value + 1;
+        var followsGap = WithLockedCore(static core => core is { IsLinked: false, RestorableIndex: > 0 });
+        if (followsGap && firstIndex <= lastIndex && UploadCore.HasNoWrites(log, _groupBackup.Components.Machine, firstIndex, lastIndex))
+            backgroundTasks.Start(() => _groupBackup.RunUntilStoppedAsync(() => RecordIdleAsync(epoch, (firstIndex, lastIndex), _groupBackup.StopToken)));
 
         // The manifest records where the backup ended before this snapshot, so that a reader can detect lost log entries.
         var (previousRestorableIndex, time) =

@@ -15,6 +15,7 @@ internal sealed class BackupIndex
 {
     private readonly List<SnapshotName> _snapshots = [];
     private readonly List<(ulong Epoch, ulong Index, long Time)> _missingWrites = [];
+    private readonly List<(ulong Epoch, ulong First, ulong Last)> _idleRanges = [];
 
     /// <summary>Parses the ordered listing of a group's index. The caller then passes the record of each epoch to <see cref="AddEpoch"/>.</summary>
     public BackupIndex(string directory, IEnumerable<string> names)
@@ -42,6 +43,10 @@ internal sealed class BackupIndex
             else if (kind == "missing" && fields is [_, var sinceText] && BackupNames.ParseTime(sinceText) is { } since)
             {
                 _missingWrites.Add((epoch, logIndex, since));
+            }
+            else if (kind == "idle" && fields is [_, var firstText] && parsedIndex is { } last && BackupNames.ParseNumber(firstText) is { } first)
+            {
+                _idleRanges.Add((epoch, first, last));
             }
             else if (kind == "state" && fields is [_, var timeText, var history, var nonceText])
             {
@@ -97,9 +102,13 @@ internal sealed class BackupIndex
 
     public SnapshotName? FindLatestSnapshot(EpochName epoch) => _snapshots.FindLast(snapshot => snapshot.Epoch == epoch);
 
-    /// <summary>Returns the earliest time of the writes after an index that a follower has not found in an epoch, or null.</summary>
+    /// <summary>Returns the earliest time of the writes after an index that a voter has not found in an epoch, or null.</summary>
     public long? FindMissingTime(EpochName epoch, ulong afterIndex) =>
         _missingWrites.Where(write => write.Epoch == epoch.Number && write.Index > afterIndex).Min(static write => (long?)write.Time);
+
+    /// <summary>Returns the index up to which the leaders have recorded that no write follows <paramref name="index"/>.</summary>
+    public ulong SkipIdleEntries(EpochName epoch, ulong index) => _idleRanges.Where(range => range.Epoch == epoch.Number).OrderBy(static range => range.First)
+        .Aggregate(index, static (end, range) => range.First <= end + 1 ? Math.Max(end, range.Last) : end);
 
     /// <summary>Returns the snapshot from which a restore to the given time starts.</summary>
     public SnapshotName? FindBaseSnapshot(long time) => _snapshots.FindLast(snapshot => snapshot.Time <= time);

@@ -12,7 +12,8 @@ namespace Mosaik.Backups.Protocol;
 /// index/GROUP/EPOCH/history                                    describes the epoch
 /// index/GROUP/EPOCH/state-INDEX-TIME-HISTORY-NONCE             a snapshot's manifest
 /// index/GROUP/EPOCH/floor-INDEX                                marks the oldest restore point
-/// index/GROUP/EPOCH/missing-INDEX-TIME                         a follower has not found committed writes
+/// index/GROUP/EPOCH/missing-INDEX-TIME                         a voter has not found committed writes
+/// index/GROUP/EPOCH/idle-LAST-FIRST                            entries without a write, which may never be uploaded
 /// data/GROUP/EPOCH-HISTORY/state/INDEX-NONCE-N                 chunk N of a snapshot
 /// data/GROUP/EPOCH-HISTORY/log/LAST-FIRST-TIME-TIME-LINKED     consecutive log entries; LAST contains a slash (see LogObjectName)
 /// </code>
@@ -54,9 +55,19 @@ internal static class BackupNames
     public static string GetRollbackName(EpochName epoch, ulong restoreId, long time) =>
         string.Create(CultureInfo.InvariantCulture, $"{epoch.IndexPrefix}rollback-to-{time:x12}-{restoreId:x16}");
 
-    /// <summary>Names the object which states that writes up to an index, of which the first has the given time, were committed but not uploaded.</summary>
+    /// <summary>Names the object which states that the backup ends before an index, and lacks writes that were committed from a time on.</summary>
     public static string GetMissingName(EpochName epoch, ulong index, long time) =>
         string.Create(CultureInfo.InvariantCulture, $"{epoch.IndexPrefix}missing-{index:x16}-{time:x12}");
+
+    /// <summary>Names the object which states that a range of entries has no write.</summary>
+    public static string GetIdleName(EpochName epoch, (ulong First, ulong Last) range) =>
+        string.Create(CultureInfo.InvariantCulture, $"{epoch.IndexPrefix}idle-{range.Last:x16}-{range.First:x16}");
+
+    public static string GetMissingGroupPrefix(string directory) => $"missing/{directory}/";
+
+    /// <summary>Names the object which states that a group without an epoch has committed writes from a time on.</summary>
+    public static string GetMissingGroupName(string directory, long time) =>
+        string.Create(CultureInfo.InvariantCulture, $"{GetMissingGroupPrefix(directory)}{time:x12}");
 
     /// <summary>Names the object that commits a restore of all groups. Its body is the time of the commit.</summary>
     public static string GetCommitName(ulong restoreId) => string.Create(CultureInfo.InvariantCulture, $"restores/{restoreId:x16}");

@@ -68,7 +68,7 @@ internal sealed class BackupTimeline
         // A new leader that cannot date its predecessor's writes gives them the time of its election, and uploads them as unlinked. They can
         // follow a snapshot or the writes of another failover, and can overlap what the predecessor has uploaded.
         var last = _objects[_lastIncluded];
-        if (last.LastTime <= _maxTime && _objects.Exists(item => item is { IsLinked: false, Bytes: > 0 } && item.FirstTime == laterTime && item.LastIndex > last.LastIndex))
+        if (last.LastTime < _maxTime && _objects.Exists(item => item is { IsLinked: false, Bytes: > 0 } && item.FirstTime == laterTime && item.LastIndex > last.LastIndex))
         {
             return $"writes between {BackupLocation.FormatTime(last.LastTime)} and {BackupLocation.FormatTime(laterTime)} may have the time of a failover "
                 + "instead of their own, so the state may lack them";

@@ -30,6 +30,9 @@ internal sealed record RestoreFacts(RestorePoint? Point, long? RequestedTime, in
     /// </summary>
     public long? BackupEndsAt { get; init; }
 
+    /// <summary>For a group that the backup does not contain, the time from which a voter has missed its writes, or null.</summary>
+    public long? MissingSince { get; init; }
+
     public WriterActivity Writer { get; init; }
 
     /// <summary>The cluster whose backup the restore would take over, unless the operator has named it.</summary>

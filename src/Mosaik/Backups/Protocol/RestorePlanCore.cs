@@ -94,6 +94,8 @@ internal static class RestorePlanCore
         { Point: { } point, BackupEndsAt: { } end } when facts.RequestedTime > point.EndTime && facts.RequestedTime >= point.MissingSince =>
             "the backup lacks writes that were committed before that time; choose "
             + $"{BackupLocation.FormatTime(Math.Min(end, Math.Max(point.EndTime, point.MissingSince - 1 ?? 0)))}, or remove the time to restore the latest state",
+        { MissingSince: { } since } when facts.RequestedTime >= since =>
+            $"the backup lacks writes that were committed before that time; choose {BackupLocation.FormatTime(since - 1)}, or remove the time to restore the latest state",
         { BackupEndsAt: { } end } when facts.RequestedTime > end =>
             $"the backup ends at {BackupLocation.FormatTime(end)}, and would lack any later write; choose that time, or remove the time to restore the latest state",
         { Point.Snapshot.Manifest.FeatureLevel: var level } when level > facts.MaxFeatureLevel =>

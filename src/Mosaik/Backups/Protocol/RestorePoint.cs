@@ -42,7 +42,7 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
     /// <summary>The time of the newest entry in the point's own epoch in Unix milliseconds, or of its start if the point has no snapshot.</summary>
     public long EndTime { get; init; }
 
-    /// <summary>The time from which a follower has missed committed writes in that epoch, if they have never arrived.</summary>
+    /// <summary>The time from which a voter has missed committed writes in that epoch, if they have never arrived.</summary>
     public long? MissingSince { get; init; }
 
     /// <summary>The time of the newest entry in the last epoch, in Unix milliseconds, or 0.</summary>

@@ -66,6 +66,9 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     public TimeSpan? BehindSince =>
         _unlinkedSince ?? _inFlightBatch?.FirstWriteAt ?? _batches.Find(static batch => batch.FirstWriteAt is not null)?.FirstWriteAt;
 
+    /// <summary>The entries after the end of the backup, if there are some and none of them is a write.</summary>
+    public (ulong First, ulong Last)? IdleRange => BehindSince is null && _lastBufferedIndex > RestorableIndex ? (RestorableIndex + 1, _lastBufferedIndex) : null;
+
     /// <summary>
     /// When the next log object is due. A batch with only keep-alives is not worth uploading until it fills half of the group's reserved memory,
     /// or a snapshot follows it, before which the missing batch would look like a gap.
