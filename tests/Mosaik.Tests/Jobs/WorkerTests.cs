@@ -202,6 +202,34 @@ public sealed class WorkerTests : IDisposable
     });
 
     [Fact]
+    public void A_stopping_worker_lets_a_postponed_handler_finish_without_repeating_its_jobs() => _world.Run(async () =>
+    {
+        var queue = (await OpenAsync(1))[0];
+        var small = _nodes[0].Jobs.WorkQueue<string>("small", new() { MaxBytes = 1024, WriteTimeout = TimeSpan.FromSeconds(1) });
+        string[] values = [.. Enumerable.Range(0, 20).Select(static i => $"{i}")];
+        using var stop = new CancellationTokenSource();
+        var worker = ProcessAsync(queue, new() { DrainTimeout = TimeSpan.FromSeconds(10) }, FanOutAsync, stop.Token);
+        await small.When.Online();
+        await queue.EnqueueAsync("job");
+        await PassAsync(2);
+
+        stop.Cancel();
+        _ = ProcessAsync(small);
+        await worker;
+        _ = ProcessAsync(queue, handler: FanOutAsync);
+        await PassAsync(30);
+
+        Assert.Equal(2, _seen.Count(static job => job.Value == "job"));
+        Assert.Equal(values, _seen.Select(static job => job.Value).Where(static value => value != "job"));
+
+        async Task FanOutAsync(Job<string> job, CancellationToken token)
+        {
+            foreach (var value in values)
+                await small.EnqueueAsync(value, null, token);
+        }
+    });
+
+    [Fact]
     public void A_stopping_worker_returns_a_job_that_it_has_postponed_locally() => _world.Run(async () =>
     {
         var queue = (await OpenAsync(1))[0];

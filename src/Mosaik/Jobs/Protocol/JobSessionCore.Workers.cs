@@ -15,8 +15,8 @@ namespace Mosaik.Jobs.Protocol;
 // A handler that was refused after it has enqueued jobs is postponed locally: the process keeps the attempt, because only this process knows
 // which jobs the handler must not enqueue again. It offers one more slot meanwhile, so that other jobs can run and free the space.
 //
-// A stopping worker lets its handlers run until DrainDeadline, and then cancels them. It then waits until LeaveDeadline for the queue to
-// confirm that it has given back its jobs.
+// A stopping worker lets its handlers run until DrainDeadline, and then cancels them. Postponed handlers start again during that time. The
+// worker then waits until LeaveDeadline for the queue to confirm that it has given back its jobs.
 internal sealed partial class JobSessionCore
 {
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);
@@ -24,6 +24,9 @@ internal sealed partial class JobSessionCore
     // Most handlers exit right after completing their job explicitly. Their slot is still offered as free during this time, which
     // saves a round trip per job.
     private static readonly TimeSpan HandlerExitTimeout = TimeSpan.FromMilliseconds(100);
+
+    // A drain can be shorter than the pause of a postponed handler, so a stopping worker shortens that pause by this time.
+    private static readonly TimeSpan DrainHeadStart = TimeSpan.FromMilliseconds(JobLimits.BackpressureDelayMs * 3 / 4);
 
     private readonly List<LocalWorker> _workers = [];
     private readonly List<LocalAttempt> _attempts = [];
@@ -68,7 +71,7 @@ internal sealed partial class JobSessionCore
     /// <param name="awaitsOwnQueue">Whether the handler can continue only after other jobs of this queue have run.</param>
     public bool TryPostponeLocally(LocalAttempt attempt, TimeSpan resumeAt, bool awaitsOwnQueue)
     {
-        if (attempt is not { Worker: { IsStopping: false } worker, IsAssigned: true, Settlement: null, IsHandlerCanceled: false })
+        if (attempt is not { Worker: ({ IsStopping: false } or { DrainDeadline: not null }) and { } worker, IsAssigned: true, Settlement: null, IsHandlerCanceled: false })
             return false;
         var blocksOtherJobs = CountPostponed(worker) + 1 >= JobLimits.MaxConcurrency
             || (Replica.ConcurrencyLimit > 0 && Replica.Processes.Sum(process => process.CountRunning(worker.Offer.Group)) >= Replica.ConcurrencyLimit);
@@ -122,7 +125,7 @@ internal sealed partial class JobSessionCore
             if (attempt.Worker is { } worker)
                 CancelIfNeeded(attempt, worker, isLeaseValid);
             else if (attempt is { IsAssigned: true, Settlement: null })
-                StartOrReturnJob(attempt, isLeaseFresh && IsDue(attempt, now));
+                StartOrReturnJob(attempt, isLeaseFresh, now);
         }
 
         _attempts.RemoveAll(attempt =>
@@ -135,7 +138,7 @@ internal sealed partial class JobSessionCore
 
     private void RemoveStoppedWorkers(TimeSpan now)
     {
-        foreach (var worker in _workers.FindAll(static worker => worker is { IsStopping: true, RunningHandlerCount: 0 }))
+        foreach (var worker in _workers.FindAll(worker => worker is { IsStopping: true, RunningHandlerCount: 0 } && (worker.DrainDeadline is null || CountPostponed(worker) == 0)))
         {
             worker.LeaveDeadline ??= now + LeaveTimeout;
             if (now < worker.LeaveDeadline && HasOfferOrRunningJobs(worker.Offer.Group))
@@ -204,15 +207,16 @@ internal sealed partial class JobSessionCore
     private bool IsDue(LocalAttempt attempt, TimeSpan now) =>
         attempt.ResumeAt is not { } resumeAt || (now >= resumeAt && Replica.FindGroup(attempt.Assignment.Group) is { Policy.IsPaused: false });
 
-    private void StartOrReturnJob(LocalAttempt attempt, bool mayStart)
+    private void StartOrReturnJob(LocalAttempt attempt, bool isLeaseFresh, TimeSpan now)
     {
         var worker = _workers.Find(candidate => candidate.Offer.Group == attempt.Assignment.Group);
-        if (worker is not { IsStopping: false } || IsSuspended || IsRefused(worker) || attempt.IsJobCanceled
+        var isDraining = attempt.ResumeAt is not null && worker is { IsStopping: true, DrainDeadline: not null };
+        if (worker is null || ((worker.IsStopping || IsSuspended) && !isDraining) || IsRefused(worker) || attempt.IsJobCanceled
             || (attempt.ResumeAt is null && IsOverbooked(worker)))
         {
             Settle(attempt, Outcome.Returned);
         }
-        else if (mayStart && worker.RunningHandlerCount < worker.Offer.Slots)
+        else if (isLeaseFresh && IsDue(attempt, isDraining ? now + DrainHeadStart : now) && worker.RunningHandlerCount < worker.Offer.Slots)
         {
             (attempt.Worker, attempt.ResumeAt) = (worker, null);
             worker.RunningHandlerCount++;
