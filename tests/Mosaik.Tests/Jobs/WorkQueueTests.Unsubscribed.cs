@@ -1,5 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Jobs;
+using Mosaik.Jobs.Protocol;
+using Mosaik.Testing;
 
 namespace Mosaik.Tests.Jobs;
 
@@ -7,6 +9,7 @@ namespace Mosaik.Tests.Jobs;
 public sealed partial class WorkQueueTests
 {
     private static readonly WorkerOptions MailWorker = new() { ConsumerGroup = "mails", Types = ["mail"] };
+    private static readonly LinkConditions SlowLink = new() { MinLatency = TimeSpan.FromMilliseconds(20), MaxLatency = TimeSpan.FromMilliseconds(20) };
     private static readonly JobOptions MailJob = new() { Type = "mail" }, InvoiceJob = new() { Type = "invoice", Key = "customer" };
 
     [Theory]
@@ -41,6 +44,75 @@ public sealed partial class WorkQueueTests
         Assert.Equal(values, invoices.Select(static job => job.Value));
         Assert.Equal(["mails", "billing"], queues[2].GetStatistics().ConsumerGroups.Select(static group => group.Name));
         Assert.DoesNotContain(_nodes[2].Local.Findings.GetFindings(), static item => item.Code is "jobs-unsubscribed" or "jobs-dropped");
+    });
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_job_whose_subscription_ends_in_flight_is_kept(bool senderCrashes) => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(3);
+        await PassAsync(10);
+        var leader = queues.Single(static queue => queue.When.IsLeader().IsMet);
+        var sender = queues.FindIndex(queue => queue != leader);
+
+        // The queue accepts every type until its first worker subscribes, which the sender has not seen yet.
+        _world.Links.Default = SlowLink;
+        Collect(leader, MailWorker);
+        await UntilAsync(static replica => !replica.HasSubscriber("invoice"));
+        var calls = Array.ConvertAll(["1", "2"], value => queues[sender].EnqueueAsync(value, InvoiceJob with { Id = value == "1" ? value : null }).AsTask());
+        await UntilAsync(static replica => replica.DroppedJobs.Count == 2);
+        if (senderCrashes)
+        {
+            _world.Crash(_nodes[sender]);
+        }
+        else
+        {
+            Assert.All(await Task.WhenAll(calls), Assert.True);
+            Assert.Equal(2, queues[sender].GetJobs(JobState.Delayed).Jobs.Count);
+        }
+
+        var invoices = Collect(leader, new() { ConsumerGroup = "billing", Types = ["invoice"] });
+        if (senderCrashes)
+        {
+            _nodes.Add(await _world.StartAsync("jobs", new() { Replicas = 3 }));
+            _nodes[^1].Jobs.WorkQueue<string>("jobs");
+        }
+
+        await PassAsync(120);
+        Assert.Equal(["1", "2"], invoices.Select(static job => job.Value));
+
+        async Task UntilAsync(Func<QueueReplicaCore, bool> condition)
+        {
+            for (var i = 0; i < 400 && !leader.Driver.Read(condition); i++)
+                await PassAsync(0.005);
+            Assert.True(leader.Driver.Read(condition));
+        }
+    }, TimeSpan.FromMinutes(5));
+
+    [Fact]
+    public void An_outbox_job_whose_subscription_ends_in_flight_runs_once() => _world.Run(async () =>
+    {
+        await OpenAsync(3);
+        var table = _nodes.ConvertAll(static node => node.Collections.Table<int, int>("orders"))[0];
+        var droppedCount = 0L;
+        _world.Links.Default = SlowLink;
+        for (var i = 0; i < 30 && droppedCount == 0; i++)
+        {
+            var queues = _nodes.ConvertAll(node => node.Jobs.WorkQueue<string>($"jobs-{i}"));
+            await PassAsync(10);
+            var commit = table.TransactAsync(t => t.Enqueue(queues[0], "invoice", InvoiceJob));
+            await PassAsync(i / 3 * 0.03);
+            Collect(queues[i % 3], MailWorker);
+            await commit;
+            await PassAsync(1);
+            droppedCount = queues[0].Driver.Read(static replica => replica.DroppedJobs.Count);
+            if (droppedCount == 0)
+                continue;
+            var invoices = Collect(queues[1], new() { ConsumerGroup = "billing", Types = ["invoice"] });
+            await PassAsync(30);
+            Assert.Single(invoices);
+        }
+
+        Assert.Equal(1, droppedCount);
     });
 
     [Fact]

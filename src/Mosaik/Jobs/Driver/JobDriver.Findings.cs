@@ -71,7 +71,8 @@ internal sealed partial class JobDriver
         return new(
             "jobs-dropped", ageMs < DropDegradesFor.TotalMilliseconds ? FindingLevel.Degraded : FindingLevel.Notice, $"Jobs of {queue} were dropped.",
             $"No consumer group subscribed to their types{(Options.Secret is null ? $", such as {SettingText.Visible(types)}" : "")}. Dropped jobs: {count}.",
-            "These jobs never run.", "Upgrade all members, deploy a handler for each type that log event 9126 names, and enqueue the jobs again.");
+            "These jobs run only if a member has enqueued them again, which needs feature level 4.",
+            "Upgrade all members, and deploy a handler for each type that log event 9126 names. Enqueue the jobs that still do not run.");
     }
 
     private IEnumerable<Finding> GetFindings()

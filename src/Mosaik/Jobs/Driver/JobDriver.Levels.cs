@@ -39,6 +39,36 @@ internal sealed partial class JobDriver
     /// <summary>Activates level 4 for an unsent command. The command waits, so that the jobs of this process keep their order.</summary>
     private async ValueTask<JobCommand> KeepOrRefuseUnsubscribedJobsAsync(JobCommand command)
     {
+        await TryActivateLevelFourAsync().ConfigureAwait(false);
+        lock (SyncRoot)
+        {
+            _session.KeepsUnsubscribedJobs = KeepsUnsubscribedJobs;
+            command = _session.KeepOrRefuseUnsubscribedJobs(command, QuorumUnixTimeMs);
+        }
+
+        Wake();
+        return command;
+    }
+
+    /// <summary>Enqueues dropped jobs again. They stay remembered for a later attempt if level 4 cannot be activated.</summary>
+    private async ValueTask RepairDroppedJobsAsync()
+    {
+        // The loop stops without progress, because a consumer group's quota can reject a repair too.
+        for (var remainingCount = int.MaxValue; ;)
+        {
+            JobCommand? repair;
+            lock (SyncRoot)
+                (repair, remainingCount) = (_session.DroppedJobCount < remainingCount ? _session.TakeRepair(Context.Now) : null, _session.DroppedJobCount);
+            if (repair is null)
+                return;
+            await TryActivateLevelFourAsync().ConfigureAwait(false);
+            if (KeepsUnsubscribedJobs)
+                await Group.ExecuteAsync(repair, RetryUntilAppliedOptions with { Rebuild = null }).ConfigureAwait(false);
+        }
+    }
+
+    private async ValueTask TryActivateLevelFourAsync()
+    {
         using var deadline = new Deadline(Context.TimeProvider, LevelFourTimeout, "Activating a feature level");
         try
         {
@@ -49,15 +79,6 @@ internal sealed partial class JobDriver
         {
             _nextLevelFourRequestAt = Context.Now + LevelRequestInterval; // the refused calls report the failure
         }
-
-        lock (SyncRoot)
-        {
-            _session.KeepsUnsubscribedJobs = KeepsUnsubscribedJobs;
-            command = _session.KeepOrRefuseUnsubscribedJobs(command, QuorumUnixTimeMs);
-        }
-
-        Wake();
-        return command;
     }
 
     /// <summary>Defers a call that must wait for the activation of level 2, and returns whether it did. Runs under the lock.</summary>

@@ -119,6 +119,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         lock (SyncRoot)
         {
             _session.SetSoleMember(IsSoleMember);
+            _session.StartTime ??= QuorumUnixTimeMs;
             (_session.IsLevelTwoActive, _session.KeepsUnsubscribedJobs) = (IsLevelTwoActive, KeepsUnsubscribedJobs);
             if (Context.Policy.ApplicationTime is not null)
                 _session.ObserveTime(QuorumUnixTimeMs); // ApplicationTime is a test clock, whose jumps can make delayed jobs due
@@ -147,11 +148,14 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             command = await KeepOrRefuseUnsubscribedJobsAsync(command).ConfigureAwait(false);
         foreach (var expiration in command.Expirations) // processes whose lease has run out; their jobs are delivered again
             LogExpiration(expiration.Session);
+        var isApplied = false;
         try
         {
             await Group.ExecuteAsync(command, RetryUntilAppliedOptions).ConfigureAwait(false);
+            isApplied = true;
+            await RepairDroppedJobsAsync().ConfigureAwait(false);
         }
-        catch (GroupOfflineException error) when (error.Reason == OfflineReason.UpgradePending && command.Extension is not null)
+        catch (GroupOfflineException error) when (error.Reason == OfflineReason.UpgradePending && (command.Extension is not null || isApplied))
         {
             // A recovery, or a restore by an earlier release, has returned the queue to a lower feature level. The command has no reply,
             // so its requests fail, and the next command has the format of the restored level.

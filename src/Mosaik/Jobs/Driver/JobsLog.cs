@@ -52,7 +52,8 @@ internal static partial class JobsLog
 
     [LoggerMessage(9126, LogLevel.Warning,
         "Work queue {Queue}: a job of the type {Type} was dropped, because no consumer group subscribed to that type, and the queue has not "
-        + "activated feature level 4. Further dropped jobs of the type are not logged. Upgrade all members, and enqueue the jobs again.")]
+        + "activated feature level 4. A member enqueues the job again once that level is active, which needs all members upgraded. "
+        + "Further dropped jobs of the type are not logged.")]
     public static partial void TypeDropped(ILogger logger, string queue, string type);
 
     [LoggerMessage(9128, LogLevel.Warning,

@@ -1,5 +1,4 @@
 using Mosaik.Groups;
-using Mosaik.Postcard;
 using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Jobs.Protocol;
@@ -86,7 +85,7 @@ internal sealed partial class JobSessionCore
                 next = Min(next, _lastAppliedAt + Max(MinTimeUpdateInterval, TimeSpan.FromMilliseconds(remainingMs)));
             }
 
-            return Replica.Processes.Select(GetExpirationTime).Append(next).Min();
+            return Replica.Processes.Select(GetExpirationTime).Append(Min(next, NextRepairAt)).Min();
         }
     }
 
@@ -102,9 +101,14 @@ internal sealed partial class JobSessionCore
     public void Apply(JobCommand command, long time, TimeSpan now)
     {
         // A duplicate does not advance the queue's time, so it must not restart the wait for the next delayed job.
-        if (Replica.Sessions.IsNew(command.Number))
-            _lastAppliedAt = now;
+        var isNew = Replica.Sessions.IsNew(command.Number);
         Replica.Apply(command, time);
+        if (isNew)
+        {
+            _lastAppliedAt = now;
+            TrackDroppedJobs(command, now);
+        }
+
         CheckApplications(command);
         TrackLease(command.Number.Session, now);
         foreach (var expiration in command.Expirations)
@@ -120,6 +124,7 @@ internal sealed partial class JobSessionCore
         Replica = replica;
         _lastAppliedAt = now;
         _hasReplicaChanged = true;
+        ForgetDroppedJobs(); // the snapshot may include their repair
         foreach (var process in previousProcesses.Concat(replica.Processes))
             TrackLease(process.Session, now);
     }
@@ -128,8 +133,11 @@ internal sealed partial class JobSessionCore
     /// Records that the queue's log is being replaced. A restored queue may have the current attempts too, but the restore may have discarded
     /// what their handlers wrote. These jobs are therefore returned to the queue, whatever their results are.
     /// </summary>
-    public void OnHistoryDiscarded() =>
+    public void OnHistoryDiscarded()
+    {
         _discardedFencingTokens = [.. _attemptFencingTokens, .. _attemptsToSettle.Select(static attempt => attempt.Assignment.FencingToken)];
+        ForgetDroppedJobs();
+    }
 
     public void Submit(JobRequest request, TimeSpan now) => _requests.Add(request, now);
 
@@ -195,14 +203,13 @@ internal sealed partial class JobSessionCore
             return;
         _inFlightCommand = null;
         RemoveFulfilledDeclarations(command);
-        if (Replica.Sessions.FindReply(command.Number) is not { } reply)
+        if (TakeResults(command) is not { } results)
         {
             _requests.OnResults(default, now); // no reply is available; resending the job results is harmless
             return;
         }
 
         // The reply has one code for each settlement, followed by one for each request.
-        var results = PostcardSerializer.Default.Decode<JobReply>(reply).Results;
         OnSettled(results.AsSpan(0, command.Settlements.Length));
         _requests.OnResults(results.AsMemory(command.Settlements.Length), now);
         foreach (var worker in _workers)

@@ -22,6 +22,9 @@ internal sealed partial class QueueReplicaCore
     /// <summary>The number of the jobs that were dropped below level 4, and the queue's time at the last of them. Snapshots omit it too.</summary>
     public (long Count, long LastAt) DroppedJobs { get; private set; }
 
+    /// <summary>The jobs that the last command has dropped.</summary>
+    public List<(StoredJob Job, string? Type)> LastDroppedJobs { get; } = [];
+
     /// <summary>The group that keeps the jobs without a subscriber, or null if there are none.</summary>
     public ConsumerGroupState? Unsubscribed => FindGroup(WorkerOptions.UnsubscribedGroup);
 
@@ -88,6 +91,7 @@ internal sealed partial class QueueReplicaCore
         if (!_keepsUnsubscribedJobs)
         {
             DroppedJobs = (DroppedJobs.Count + 1, Time);
+            LastDroppedJobs.Add((job, type));
             return;
         }
 

@@ -68,6 +68,7 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
 
     public void Apply(JobCommand command, long time)
     {
+        LastDroppedJobs.Clear();
         if (!Sessions.IsNew(command.Number))
             return;
         Time = Math.Max(Time, time);
