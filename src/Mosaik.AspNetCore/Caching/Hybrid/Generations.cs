@@ -27,7 +27,8 @@ internal readonly record struct Dependency(ulong Id, ulong Generation)
 /// <para>The L2 cache (such as Redis) uses times instead. There, B writes a <i>removal mark</i>, "prices was removed at 12:00", and readers ignore
 /// older entries with that tag. The shared cache briefly holds these times too, because the servers' writes to L2 can race.</para>
 /// <para>A slow write can put an entry into L2 after its key was removed. A server therefore <i>announces</i> each entry with its key's generation before
-/// the write, and withdraws the announcement if that generation is still current afterwards. Readers accept an announced entry only in its generation.</para>
+/// the write. If that generation is still current afterwards, the server replaces the announcement with a <i>receipt</i> in L2, which outlives the servers.
+/// Readers accept an announced entry only in its generation, and any other entry only with its receipt.</para>
 /// </summary>
 /// <param name="cache">The shared cache.</param>
 /// <param name="seed">The base for new generations. It must differ between servers and between restarts, so that none is used twice.</param>
@@ -132,26 +133,28 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>Returns the time recorded by <see cref="RecordRemovalAsync"/>, or 0 if there is no record.</summary>
     public long GetRecentRemovalTime(ulong tagId) => (long)Find(tagId | TimestampKind).Generation; // this id maps to a time
 
-    /// <summary>Announces an entry to all servers. A repair repeats another server's entry, so it has its own announcement, which is never withdrawn.</summary>
-    public async Task AnnounceAsync(Dependency key, StoredEntry entry, bool isRepair, long now)
+    /// <summary>Announces an entry to all servers.</summary>
+    public async Task AnnounceAsync(Dependency key, StoredEntry entry, long now)
     {
         var lifetime = TimeMath.Max(TimeSpan.FromTicks(entry.ExpiresAt - now), RaceWindow);
-        await cache.SetAsync(GetAnnouncementId(key.Id, entry, isRepair), key.Generation, lifetime, slidingLifetime: null, CancellationToken.None).ConfigureAwait(false);
+        await cache.SetAsync(GetAnnouncementId(key.Id, entry), key.Generation, lifetime, slidingLifetime: null, CancellationToken.None).ConfigureAwait(false);
     }
 
-    public Task WithdrawAsync(ulong keyId, StoredEntry entry) => InvalidateAsync(GetAnnouncementId(keyId, entry, isRepair: false));
+    public Task WithdrawAsync(ulong keyId, StoredEntry entry) => InvalidateAsync(GetAnnouncementId(keyId, entry));
 
     /// <summary>Records that L2 may still hold an old entry of a key. That entry's expiration is unknown, so the record stays until it is evicted.</summary>
     public async Task RecordFailedWriteAsync(ulong keyId, long utcTicks) =>
         await cache.SetAsync(GetFailedWriteId(keyId), (ulong)utcTicks, lifetime: null, slidingLifetime: null, CancellationToken.None).ConfigureAwait(false);
 
-    /// <summary>Whether an L2 entry was written after its key had changed, or is older than a replacement that has failed.</summary>
-    public async ValueTask<bool> IsOutdatedAsync(ulong keyId, StoredEntry entry)
+    /// <summary>
+    /// Whether an L2 entry was written after its key had changed, or is older than a replacement that has failed. Returns null if the entry's
+    /// receipt decides.
+    /// </summary>
+    public async ValueTask<bool?> IsOutdatedAsync(ulong keyId, StoredEntry entry)
     {
-        var generation = await FindRecordAsync(GetAnnouncementId(keyId, entry, isRepair: true)).ConfigureAwait(false)
-            ?? await FindRecordAsync(GetAnnouncementId(keyId, entry, isRepair: false)).ConfigureAwait(false);
-        return (generation is { } announced && !IsCurrent(new(keyId, announced)))
-            || entry.CreatedAt <= (long?)await FindRecordAsync(GetFailedWriteId(keyId)).ConfigureAwait(false);
+        if (entry.CreatedAt <= (long?)await FindRecordAsync(GetFailedWriteId(keyId)).ConfigureAwait(false))
+            return true;
+        return await FindRecordAsync(GetAnnouncementId(keyId, entry)).ConfigureAwait(false) is { } generation ? !IsCurrent(new(keyId, generation)) : null;
     }
 
     /// <summary>Removes a generation on this server immediately. The task completes when all servers have removed it.</summary>
@@ -166,8 +169,8 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     public ValueTask DisposeAsync() => cache.DisposeAsync();
 
-    private static ulong GetAnnouncementId(ulong keyId, StoredEntry entry, bool isRepair) =>
-        (CacheText.ComputeDigest(FormattableString.Invariant($"{keyId} {entry.CreatedAt} {entry.ExpiresAt} {isRepair}")) << KindBits) | TimestampKind;
+    private static ulong GetAnnouncementId(ulong keyId, StoredEntry entry) =>
+        (CacheText.ComputeDigest(FormattableString.Invariant($"{keyId} {entry.CreatedAt} {entry.ExpiresAt}")) << KindBits) | TimestampKind;
 
     private static ulong GetFailedWriteId(ulong keyId) => ~keyId | TimestampKind; // inverted, because a tag may have the key's name
 

@@ -7,7 +7,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// Keeps stale values out of the L2 (second-level) cache. L2 has no compare-and-swap, so a slow write can overwrite a newer one. Every key
 /// and tag has a generation, a cluster-wide version number that changes on each set or removal. After writing, a server checks the
 /// generation. If it has changed, the server repairs L2 with the latest value, which <c>SetAsync</c> replicates in <see cref="SharedValues"/>.
-/// Until then, readers recognize the stale entry by its announcement (see <see cref="Generations"/>).
+/// Until then, readers recognize the stale entry by its announcement, or by its missing receipt (see <see cref="Generations"/>).
 /// <para>
 /// Removing a tag deletes no entries. It writes the tag's mark to L2: a timestamp that invalidates all older entries with that tag. A missing
 /// mark invalidates them too, because L2 may have evicted it. A server that writes an entry therefore also writes ("restores") the missing
@@ -30,20 +30,21 @@ internal sealed partial class MosaikHybridCache
         try
         {
             var entry = await secondLevel.ReadAsync(request.Key, load.Token).ConfigureAwait(false);
-            if (entry is null || entry.ExpiresAt <= NowTicks || IsOversized(entry.Value)
-                || await _generations.IsOutdatedAsync(request.KeyId, entry).ConfigureAwait(false))
-            {
+            if (entry is null || entry.ExpiresAt <= NowTicks || IsOversized(entry.Value))
                 return null;
-            }
+            var isOutdated = await _generations.IsOutdatedAsync(request.KeyId, entry).ConfigureAwait(false);
+            if (isOutdated == true)
+                return null;
 
             // Record the tags' current generations before reading their marks. A concurrent tag removal that has not written its mark yet
             // then still invalidates the loaded value, by changing the generation.
             var otherTags = entry.Tags.Except(request.Tags, StringComparer.Ordinal).Select(Generations.GetTagId);
             load.Dependencies =
                 [.. load.Dependencies, .. await _generations.AcquireAsync(otherTags, request.Settings.LocalExpiration).ConfigureAwait(false)];
-            var tagChecks = entry.Tags.Append(Generations.Wildcard).Select(tag => IsNewerThanMarkAsync(entry, tag));
-            var tagValidity = await Task.WhenAll(tagChecks).ConfigureAwait(false);
-            return Array.TrueForAll(tagValidity, static isValid => isValid) ? entry : null;
+            var checks = entry.Tags.Append(Generations.Wildcard).Select(tag => IsNewerThanMarkAsync(entry, tag));
+            if (isOutdated is null)
+                checks = checks.Append(secondLevel.HasReceiptAsync(request.Key, entry, load.Token));
+            return Array.TrueForAll(await Task.WhenAll(checks).ConfigureAwait(false), static isValid => isValid) ? entry : null;
         }
         catch (Exception e) when (!load.Token.IsCancellationRequested)
         {
@@ -96,8 +97,8 @@ internal sealed partial class MosaikHybridCache
         }
     }
 
-    private Task AnnounceAsync(Dependency generation, StoredEntry? entry, bool isRepair = false) =>
-        entry is null ? Task.CompletedTask : WarnIfNodeStoppedAsync(_generations.AnnounceAsync(generation, entry, isRepair, NowTicks));
+    private Task AnnounceAsync(Dependency generation, StoredEntry? entry) =>
+        entry is null ? Task.CompletedTask : WarnIfNodeStoppedAsync(_generations.AnnounceAsync(generation, entry, NowTicks));
 
     /// <summary>
     /// Writes an announced entry, or removes the key if the entry is null. If the key's generation has changed meanwhile, the write may have
@@ -109,8 +110,12 @@ internal sealed partial class MosaikHybridCache
     {
         for (var attempt = 1; ; attempt++)
         {
-            if (isRepair)
-                await AnnounceAsync(generation, entry, isRepair).ConfigureAwait(false);
+            // A repair repeats another write's entry, and can be late itself. Another expiration gives it its own announcement and receipt.
+            if (isRepair && entry is not null)
+            {
+                entry = entry with { ExpiresAt = entry.ExpiresAt - 1 - (GetNextTimestamp() % TimeSpan.TicksPerSecond) };
+                await AnnounceAsync(generation, entry).ConfigureAwait(false);
+            }
 
             // Check the generation even if the write fails, because the L2 cache may still have applied it.
             var isWritten = await AwaitAndLogFailureAsync(secondLevel.WriteAsync(key, IsOversized(entry?.Value) ? null : entry, NowTicks)).ConfigureAwait(false);
@@ -119,8 +124,12 @@ internal sealed partial class MosaikHybridCache
             var currentGeneration = _generations.Find(generation.Id);
 
             // The entry has arrived before the next change of its key, so that change will remove or replace it.
-            if (isWritten && entry is not null && !isRepair && currentGeneration == generation)
+            if (isWritten && entry is not null && currentGeneration == generation
+                && await AwaitAndLogFailureAsync(secondLevel.WriteReceiptAsync(key, entry, NowTicks)).ConfigureAwait(false))
+            {
                 _ = WarnIfNodeStoppedAsync(_generations.WithdrawAsync(generation.Id, entry));
+            }
+
             if (attempt == MaxAttempts)
             {
                 _ = RunBackgroundWriteAsync(() => RepairLaterAsync(secondLevel, key));

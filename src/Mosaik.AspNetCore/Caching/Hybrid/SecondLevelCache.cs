@@ -53,6 +53,18 @@ internal sealed class SecondLevelCache(IDistributedCache cache)
         await cache.SetAsync(key, entry.Encode(key), options, CancellationToken.None).ConfigureAwait(false);
     }
 
+    /// <summary>Records that an entry has arrived before the next change of its key. Each key has one such receipt.</summary>
+    public async Task WriteReceiptAsync(string key, StoredEntry entry, long now)
+    {
+        if (entry.ExpiresAt <= now)
+            return;
+        var options = new DistributedCacheEntryOptions { AbsoluteExpirationRelativeToNow = RoundUpToSeconds(entry.ExpiresAt - now) };
+        await cache.SetAsync(GetReceiptKey(key), EncodeReceipt(entry), options, CancellationToken.None).ConfigureAwait(false);
+    }
+
+    public async Task<bool> HasReceiptAsync(string key, StoredEntry entry, CancellationToken cancellationToken) =>
+        await cache.GetAsync(GetReceiptKey(key), cancellationToken).ConfigureAwait(false) is { } receipt && receipt.AsSpan().SequenceEqual(EncodeReceipt(entry));
+
     public Task RemoveAsync(string key, CancellationToken cancellationToken) => cache.RemoveAsync(key, cancellationToken);
 
     /// <summary>Reads a tag's mark. Entries created at or before the returned time are invalid. Returns null if the mark is missing.</summary>
@@ -69,6 +81,16 @@ internal sealed class SecondLevelCache(IDistributedCache cache)
     /// </summary>
     public Task WriteMissingMarkAsync(string tag, long time, TimeSpan entryLifetime) => WriteMarkAsync(
         tag, time, tag == Generations.Wildcard ? LongLivedMarkOptions : new() { SlidingExpiration = TimeMath.Max(entryLifetime, MinMarkIdleTime) });
+
+    private static string GetReceiptKey(string key) => FormattableString.Invariant($"{MarkPrefix}mosaik-receipt-{CacheText.ComputeDigest(key):x16}");
+
+    private static byte[] EncodeReceipt(StoredEntry entry)
+    {
+        var receipt = new byte[2 * sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(receipt, entry.CreatedAt);
+        BinaryPrimitives.WriteInt64LittleEndian(receipt.AsSpan(sizeof(long)), entry.ExpiresAt);
+        return receipt;
+    }
 
     /// <summary>Rounds up, because Redis would round down. Readers check the exact expiration.</summary>
     private static TimeSpan RoundUpToSeconds(long ticks) => TimeSpan.FromSeconds(Math.Ceiling(TimeSpan.FromTicks(ticks).TotalSeconds));

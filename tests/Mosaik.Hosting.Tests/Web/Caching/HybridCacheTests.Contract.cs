@@ -11,6 +11,8 @@ namespace Mosaik.Hosting.Tests.Web.Caching;
 /// <content>Races, evictions and registrations that code written for .NET's implementation relies on.</content>
 public sealed partial class HybridCacheTests
 {
+    private const string ReceiptKey = "__MSFT_HCT__mosaik-receipt-951eba6f21a33830"; // that of the key "k"
+
     private static readonly HybridCacheEntryOptions Peek = new() { Flags = HybridCacheEntryFlags.DisableUnderlyingData };
 
     [Theory, InlineData("of k"), InlineData("*")]
@@ -25,6 +27,17 @@ public sealed partial class HybridCacheTests
         Assert.Null(await ReadOnNewServerAsync(level, "k"));
         await first.Services.GetRequiredService<HybridCache>().SetAsync("other", "new", tags: ["of k"]);
         Assert.Equal((null, "new"), (await ReadOnNewServerAsync(level, "k"), await ReadOnNewServerAsync(level, "other")));
+    }
+
+    [Fact]
+    public async Task The_frozen_entry_is_read_only_with_its_receipt()
+    {
+        var level = new HeldCache { Holds = static (_, _) => false };
+        foreach (var fields in File.ReadLines(Repository.Vectors("hybrid-receipt-1.txt")).Select(static line => line.Split(' ')))
+            level.Set(fields[0], Convert.FromHexString(fields[1]), new());
+        Assert.Equal("old", await ReadOnNewServerAsync(level, "k"));
+        level.Remove(ReceiptKey);
+        Assert.Null(await ReadOnNewServerAsync(level, "k"));
     }
 
     [Fact]
@@ -53,7 +66,7 @@ public sealed partial class HybridCacheTests
         await caches[isOfFactory ? 0 : 1].SetAsync("k", "set");
         level.Release.SetResult();
         await Task.WhenAll(late, level.HasWritten.Task);
-        await BusyMachine.UntilAsync(() => level.Get("k").AsSpan().EndsWith("set"u8));
+        await BusyMachine.UntilAsync(() => level.Get("k") is { } entry && entry.AsSpan().EndsWith("set"u8) && entry.AsSpan(4, 16).SequenceEqual(level.Get(ReceiptKey)));
         Assert.Equal(("set", "set"), (await ReadAsync(caches[2], "k", "none"), await ReadOnNewServerAsync(level, "k")));
     }
 

@@ -93,12 +93,13 @@ public sealed partial class HybridCacheTests
         await level.HasBegun.Task.WaitAsync(BusyMachine.Timeout);
         await farm.Service<HybridCache>(0).RemoveAsync("k");
 
-        // The writer cannot undo its write until this has finished, as if it had crashed. One reader has started after the removal.
+        // The writer cannot undo its write until this has finished, as if it had crashed. One reader has started after the removal, and another knows no server.
         var reading = level.BeforeNextRemoval(async () =>
         {
             await farm.StopAsync(2);
             await farm.LaunchAsync(2);
             Assert.True(level.Get("k").AsSpan().EndsWith("old"u8));
+            Assert.Null(await ReadOnNewServerAsync(level, "k"));
             return await Task.WhenAll(farm.All<HybridCache>().Select(static cache => cache.GetOrCreateAsync<string?>("k", static _ => default, Peek).AsTask()));
         });
         level.Release.SetResult();
