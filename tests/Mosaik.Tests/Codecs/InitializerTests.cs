@@ -109,7 +109,11 @@ public sealed partial class InitializerTests : IDisposable
 
             JsonPropertyInfo Describe<T>(string name, Func<Line, T> get) => JsonMetadataServices.CreatePropertyInfo<T>(options, new()
             {
-                IsProperty = true, IsPublic = true, DeclaringType = typeof(Line), PropertyName = name, Getter = line => get((Line)line),
+                IsProperty = true,
+                IsPublic = true,
+                DeclaringType = typeof(Line),
+                PropertyName = name,
+                Getter = line => get((Line)line),
                 Setter = static (_, _) => throw new InvalidOperationException("The property is init-only."),
                 AttributeProviderFactory = () => typeof(Line).GetProperty(name)!, // both properties exist
             });
