@@ -35,7 +35,7 @@ public sealed class OversizedSchemaTests : IDisposable
     [Fact]
     public void A_layout_names_the_omitted_type_even_if_its_enums_do_not_fit()
     {
-        var contract = JsonSerializerOptions.Default.GetTypeInfo(typeof(ConsoleKey));
+        var contract = JsonSerializerOptions.Default.GetTypeInfo<ConsoleKey>();
         Assert.Equal(nameof(ConsoleKey), JsonLayout.Extend(keyLayout: null, contract, maxBytes: 100)?.OmittedType);
     }
 
