@@ -80,10 +80,11 @@ internal sealed partial class ProducerDriver<T>
             if (!MayBeOnCycle(reader))
                 return;
             if (!_probes.TryGetValue(reader, out var probe))
-                _probes[reader] = probe = new CycleProbeCore(_options.BufferSize);
+                _probes[reader] = probe = new CycleProbeCore(_options.BufferSize, reader.HasNeededTrial);
             var write = probe.Advance(_context.Now, reader.ReadCount, reader.IsBlocked, _hasNewWrite);
             if (write == ProbedWrite.None)
                 return;
+            reader.HasNeededTrial = true;
             foreach (var send in _sendQueue)
             {
                 if (send.Frame is not { } frame || !MayBeOnCycle(reader))

@@ -29,6 +29,9 @@ internal sealed class WaitingReader(StreamContext context, Signal wake, Func<lon
 
     public bool HasEverBeenBlocked => _hasEverBeenBlocked;
 
+    /// <summary>Whether a <see cref="CycleProbeCore"/> for this reader has made a trial. It is only a hint, so it needs no lock.</summary>
+    public bool HasNeededTrial { get; set; }
+
     /// <summary>Records a blocked write on this node. <paramref name="isOwn"/> says whether it has this reader's <see cref="ReadingScope"/>.</summary>
     public void OnWriteBlocked(ProducerDriver producer, bool isOwn)
     {

@@ -15,7 +15,9 @@ internal enum ProbedWrite
 /// Finds out by trial whether a reader waits for a write that lacks its mark (docs/protocol/streams.md#cycles-without-a-mark). When the reader stands
 /// still, one write may finish. If the reader then reads, new writes follow at its pace, while the other writers keep waiting.
 /// </summary>
-internal sealed class CycleProbeCore(int bufferSize)
+/// <param name="bufferSize">The producer's buffer size.</param>
+/// <param name="isRepeated">Whether an earlier backlog of the reader has needed a trial. A cycle recurs with each refill, so the first trial then comes sooner.</param>
+internal sealed class CycleProbeCore(int bufferSize, bool isRepeated)
 {
     private const int WritesPerRead = 8;
 
@@ -47,7 +49,7 @@ internal sealed class CycleProbeCore(int bufferSize)
     {
         if (isExplained || _lastMove?.ReadCount != readCount)
             (_lastMove, _turn) = ((now, readCount), 0);
-        if (now - _lastMove?.At < FirstDelay + (_trialCount * DelayStep))
+        if (now - _lastMove?.At < (isRepeated && _trialCount == 0 ? DelayStep : FirstDelay) + (_trialCount * DelayStep))
             return hasNewWrite && !isExplained && HasCredit(readCount) ? ProbedWrite.Newest : ProbedWrite.None;
         (_lastMove, _readCountAtTrial, _writeCount, _trialCount) = ((now, readCount), readCount, 0, _trialCount + 1);
         return ProbedWrite.Newest + (_turn++ % 3);
