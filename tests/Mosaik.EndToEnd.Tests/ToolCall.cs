@@ -38,9 +38,11 @@ internal sealed record ToolCall(int ExitCode, string Output, string Errors)
 
     private sealed class Lines(CancellationTokenSource? stop) : StringWriter
     {
-        public override async Task WriteLineAsync(string? value)
+        public override Task WriteLineAsync(string? value) => WriteLineAsync(value.AsMemory());
+
+        public override async Task WriteLineAsync(ReadOnlyMemory<char> buffer, CancellationToken cancellationToken = default)
         {
-            await base.WriteLineAsync(value);
+            await base.WriteLineAsync(buffer, cancellationToken);
             stop?.Cancel();
         }
     }
