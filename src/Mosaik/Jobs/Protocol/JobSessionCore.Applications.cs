@@ -28,7 +28,7 @@ internal sealed partial class JobSessionCore
 
     private void CheckApplications(JobCommand command)
     {
-        if (_isAdmitted || ParseApplication(NodeName) is not { } application || !_workers.Exists(static worker => worker.Offer.Group == WorkerOptions.DefaultGroup))
+        if (_isAdmitted || !_workers.Exists(static worker => worker.Offer.Group == WorkerOptions.DefaultGroup) || ParseApplication(NodeName) is not { } application)
             return;
         var applications = GetDefaultGroupApplications();
         var rival = Array.Find(applications, other => other != application);

@@ -85,9 +85,18 @@ internal sealed partial class JobSessionCore
     // A running handler needs the lease until the queue accepts its result. IsSettlementAccepted is null until the queue has replied.
     private static bool DependsOnLease(LocalAttempt attempt) => attempt is { Worker: not null, IsLeaseLost: false, IsSettlementAccepted: not true };
 
-    private IEnumerable<WorkerOffer> GetOffers() =>
-        _workers.Where(worker => !worker.IsStopping && !IsRefused(worker)).Select(worker => worker.Offer with { Slots = CountOfferedSlots(worker) })
-            .Concat(GetPlaceholders().Select(static placeholder => new WorkerOffer(placeholder.Group, Slots: 0, MaxCrashes: 1)));
+    // Each step calls this method, so it allocates no delegates.
+    private IEnumerable<WorkerOffer> GetOffers()
+    {
+        foreach (var worker in _workers)
+        {
+            if (!worker.IsStopping && !IsRefused(worker))
+                yield return worker.Offer with { Slots = CountOfferedSlots(worker) };
+        }
+
+        foreach (var placeholder in GetPlaceholders())
+            yield return new WorkerOffer(placeholder.Group, Slots: 0, MaxCrashes: 1);
+    }
 
     private int CountOfferedSlots(LocalWorker worker)
     {
