@@ -36,6 +36,16 @@ public sealed class LifetimeTests
     }
 
     [Fact]
+    public async Task A_failed_node_ends_its_host_with_exit_code_1_instead_of_an_exception()
+    {
+        using var host = Hosts.Build(static s => s.AddMosaik("shop", Hosts.FastShutdown));
+        await host.StartAsync();
+        host.Services.GetRequiredService<Network>().Local.Endpoint.Abort();
+        await host.WaitForShutdownAsync().WaitAsync(BusyMachine.Timeout);
+        Assert.Equal(1, Environment.ExitCode);
+    }
+
+    [Fact]
     public async Task A_host_that_is_stopped_while_it_starts_does_not_throw()
     {
         IHost? host = null;

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Storage.Driver;
 
@@ -38,13 +39,12 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
         {
             // The host is stopping. The node keeps running until the other services have stopped.
         }
-        catch
+        catch when (network.Completion.IsFaulted && provider.GetService<IHostApplicationLifetime>() is { } lifetime)
         {
-            // Rethrowing stops the host but leaves the exit code at 0. Set a nonzero exit code so that a process supervisor restarts the
-            // process.
+            // The node has logged its failure. The host would rethrow it from Run, and the process would abort instead of exiting with code 1.
             if (Environment.ExitCode == 0)
                 Environment.ExitCode = 1;
-            throw;
+            lifetime.StopApplication();
         }
     }
 
