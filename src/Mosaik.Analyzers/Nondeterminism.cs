@@ -18,6 +18,8 @@ internal static class Nondeterminism
     /// <summary>Returns the fix for a nondeterministic operation, and null for any other.</summary>
     public static string? GetAdvice(IOperation operation, SourceIndex source)
     {
+        if (ConvertsDecimal(operation))
+            return "Convert the number before you submit the command, because versions of .NET round it differently";
         if (operation.GetMember() is not { } member || member.IsInSource())
             return null;
         if (IsClock(member))
@@ -59,6 +61,23 @@ internal static class Nondeterminism
                 break;
         }
         return false;
+    }
+
+    // The compiler converts a constant, so its value does not depend on the runtime.
+    private static bool ConvertsDecimal(IOperation operation)
+    {
+        var input = operation switch
+        {
+            IConversionOperation { ConstantValue.HasValue: false } cast => cast.Operand,
+            IInvocationOperation { Arguments.Length: 1 } call when call.TargetMethod.ContainingType.GetFullName() is "System.Convert" or "System.Decimal" => call.Arguments[0].Value,
+            IObjectCreationOperation { Arguments.Length: 1 } creation => creation.Arguments[0].Value,
+            _ => null,
+        };
+        return (GetNumberType(input?.Type), GetNumberType(operation.Type))
+            is (SpecialType.System_Double or SpecialType.System_Single, SpecialType.System_Decimal) or (SpecialType.System_Decimal, SpecialType.System_Double or SpecialType.System_Single);
+
+        static SpecialType? GetNumberType(ITypeSymbol? type) =>
+            (type is INamedTypeSymbol { OriginalDefinition.SpecialType: SpecialType.System_Nullable_T } nullable ? nullable.TypeArguments[0] : type)?.SpecialType;
     }
 
     private static bool IsTelemetryStatement(IOperation statement) => statement is IExpressionStatementOperation { Operation: var expression }

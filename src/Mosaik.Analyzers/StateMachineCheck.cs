@@ -73,7 +73,8 @@ internal static class StateMachineCheck
         return problem is not null;
     }
 
-    private static string Describe(IOperation operation, Frame frame) => frame.Qualify(operation.GetMember()?.Quote() ?? "An exception");
+    private static string Describe(IOperation operation, Frame frame) =>
+        frame.Qualify(operation.GetMember()?.Quote() ?? (operation is IConversionOperation ? "A cast" : "An exception"));
 
     // A delegate without a result, which the state machine has been given, exists only for its side effects, unless it gets the state to change.
     private static bool IsCallback(IOperation operation, Frame frame, SourceIndex source) =>
