@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using Mosaik.Collections;
+using Mosaik.Functions;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Tests.Groups;
@@ -69,6 +70,39 @@ public sealed class ChangedValueTests : IDisposable
         Assert.Throws<InvalidDataException>(() => LimitedBuffer.Encode(DatumFormat.Json().GetCodec<Prices>(), prices, int.MaxValue));
     });
 
+    [Fact]
+    public void A_result_may_lose_its_comparer_and_its_events() => _world.Run(async () =>
+    {
+        var nodes = await _world.StartManyAsync(2);
+        var groups = Array.ConvertAll(nodes, static node => node.Groups.Join(GroupWorld.Key, new Reporter(), GroupOptions.Replicas(2) with { Format = DatumFormat.Json() }));
+        var function = new FunctionDefinition<int, Report>("report") { Format = DatumFormat.Json() };
+        await using var handler = nodes[0].Functions.Serve(function, static (id, _) => Report.Create(id));
+        await _world.DiscoverAsync(nodes);
+
+        List<Report> reports = [await nodes[1].Functions.Caller(function).CallAsync(7)];
+        foreach (var group in groups)
+        {
+            await group.When.Online();
+            reports.Add((await group.QueryAsync(7, Consistency.Strong)).Result);
+        }
+
+        Assert.All(reports, static report => Assert.Equal((7, 1), (report.Order.Id, report.Prices.ByCode["eur"])));
+        Assert.False(reports[0].Prices.ByCode.ContainsKey("EUR"));
+        Assert.Empty(reports[0].Order.DomainEvents);
+    });
+
+    // Under Native AOT, this is the check of a typed state.
+    [Fact]
+    public void A_check_that_allows_events_still_refuses_a_lost_comparer()
+    {
+        var codec = (JsonDatumCodec<Report>)DatumFormat.Json().GetCodec<Report>();
+        var report = Report.Create(1);
+        Assert.True(codec.TryDecode(codec.Encode(report), out var copy));
+
+        RoundTripVerifier.Verify(report with { Prices = copy.Prices }, copy, codec.UnderlyingReadContract, AllowedLosses.PendingEvents);
+        Assert.Throws<InvalidDataException>(() => RoundTripVerifier.Verify(report, copy, codec.UnderlyingReadContract, AllowedLosses.PendingEvents));
+    }
+
     private static Map<int, T> Open<T>(Network node, DatumFormat format)
         where T : notnull => node.Collections.Map<int, T>(typeof(T).Name, new CollectionOptions { Safety = Safety.Majority(1), Format = format });
 
@@ -133,6 +167,22 @@ public sealed class ChangedValueTests : IDisposable
         public Dictionary<string, int> ByCode { get; } = new(StringComparer.OrdinalIgnoreCase);
 
         public ImmutableHashSet<string> Names { get; set; } = [];
+    }
+
+    private sealed record Report(Prices Prices, Order Order)
+    {
+        public static Report Create(int id) => new(new(new(StringComparer.OrdinalIgnoreCase) { ["eur"] = 1 }), new() { Id = id, DomainEvents = { "paid" } });
+    }
+
+    private sealed class Reporter : IStateMachine<int, int, Report>
+    {
+        public UniqueId Signature { get; } = UniqueId.From("reporter");
+
+        public void Apply(int command, in ApplyContext context)
+        {
+        }
+
+        public Report Query(int query) => query >= 0 ? Report.Create(query) : throw new KeyNotFoundException("no such report");
     }
 
     private sealed class Sink : IStateMachine<Prices, Unit, int>

@@ -29,7 +29,7 @@ internal sealed class FunctionCodecs<TRequest, TResponse> : FunctionCodecs
     {
         var format = function.Format ?? defaultFormat;
         Request = new BodyCodec<TRequest>(format);
-        Response = new BodyCodec<TResponse>(format);
+        Response = new BodyCodec<TResponse>(format, isResult: true);
         Error = function.CreateErrorCodec(format);
         Signature = new FunctionSignature(format.Name, function.Idempotent, function.MaxMessageBytes, Request.Layout, Response.Layout, Error?.Layout);
         _postcard = new(() => TryAdopt(function, DatumFormat.Postcard));
@@ -75,7 +75,7 @@ internal sealed record ErrorCodec(Layout? Layout, Func<FunctionException, int, b
 {
     public static ErrorCodec Create<TError>(DatumFormat format)
     {
-        var codec = new BodyCodec<TError>(format);
+        var codec = new BodyCodec<TError>(format, isResult: true);
         return new ErrorCodec(
             codec.Layout,
             (exception, maxBytes) => exception.UntypedError is TError error ? codec.Encode(error, maxBytes) : null, // includes derived types
@@ -84,7 +84,7 @@ internal sealed record ErrorCodec(Layout? Layout, Func<FunctionException, int, b
 }
 
 /// <summary>Encodes one message type. The empty tuple has no bytes in any format, and a type that encodes itself ignores the built-in formats.</summary>
-internal sealed class BodyCodec<T>(DatumFormat format)
+internal sealed class BodyCodec<T>(DatumFormat format, bool isResult = false)
 {
     [ThreadStatic]
     private static FrameWriter? Scratch;
@@ -92,7 +92,8 @@ internal sealed class BodyCodec<T>(DatumFormat format)
     private readonly bool _isJson = format is JsonFormat;
     private readonly MessageCodec<T>? _codec = typeof(T) == typeof(ValueTuple)
         ? null
-        : new(format.IsPostcard || (format is JsonFormat && typeof(T).IsAssignableTo(typeof(IDatum<T>))) ? null : format.GetMessageCodec<T>());
+        : new(format.IsPostcard || (format is JsonFormat && typeof(T).IsAssignableTo(typeof(IDatum<T>))) ? null
+            : isResult ? DatumCodec.ForResults(format.GetMessageCodec<T>()) : format.GetMessageCodec<T>());
 
     public Layout? Layout => _isJson && _codec?.Inner is JsonDatumCodec<T> json ? json.MessageLayout : _codec?.Layout;
 

@@ -16,7 +16,7 @@ internal sealed class MachineCodecs<TCommand, TQuery, TResult>
             ? new PostcardDatumCodec<TCommand> { DecodeMode = PostcardForm.Canonical }
             : MachineFormat.CreateCommandCodec<TCommand>(Format));
         Query = machine.QueryCodec ?? MachineFormat.CreateDefaultCodec<TQuery>(Format);
-        Result = machine.ResultCodec ?? MachineFormat.CreateDefaultCodec<TResult>(Format);
+        Result = DatumCodec.ForResults(machine.ResultCodec ?? MachineFormat.CreateDefaultCodec<TResult>(Format));
     }
 
     /// <summary>The serialization format of the types for which the state machine has no codec.</summary>

@@ -24,6 +24,14 @@ public static class DatumCodec
     public static IDatumCodec<T> Postcard<T>(params IEnumerable<PostcardConverter> converters) =>
         new PostcardDatumCodec<T>(new PostcardSerializer(converters));
 
+    /// <summary>Returns the codec for the results of queries and functions, which accepts <see cref="AllowedLosses.OfResults"/>.</summary>
+    internal static IDatumCodec<T> ForResults<T>(IDatumCodec<T> codec) => codec switch
+    {
+        JsonDatumCodec<T> json => json.ForResults(),
+        RoundTripVerifyingCodec<T> verifying => new RoundTripVerifyingCodec<T>(verifying.Inner, AllowedLosses.OfResults),
+        _ => codec,
+    };
+
     /// <summary>Returns the type's own codec if it implements <see cref="IDatum{TSelf}"/>, and otherwise the postcard codec.</summary>
     internal static IDatumCodec<T> CreateDefault<T>() =>
         typeof(T).IsAssignableTo(typeof(IDatum<T>)) ? CreateSelfSerializingCodec<T>() : new PostcardDatumCodec<T>();

@@ -12,7 +12,8 @@ namespace Mosaik.Primitives;
 /// The options for deserialization: the user's options, extended to restore members that have no public setter. Serialization always uses
 /// the unmodified options, so that every library version writes the same bytes.
 /// </param>
-internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOptions readOptions) : IDatumCodec<T>
+/// <param name="allowed">What an encoded message may lose.</param>
+internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOptions readOptions, AllowedLosses allowed = AllowedLosses.None) : IDatumCodec<T>
 {
     private readonly Lazy<bool> _isDeserializable = new(() => type.IsDeserializable());
     private readonly Lazy<RoundTripProof?> _proof = new(() => RoundTripProof.Find(type), LazyThreadSafetyMode.PublicationOnly);
@@ -36,13 +37,15 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     /// <summary>Returns a codec that does not restore members without a public setter (see <see cref="JsonSetters"/>).</summary>
     public JsonDatumCodec<T> WithoutNonPublicSetters() => new(type, type.Options);
 
+    public JsonDatumCodec<T> ForResults() => new(type, readOptions, AllowedLosses.OfResults) { ChecksNames = ChecksNames };
+
     public void Encode(T datum, IBufferWriter<byte> writer)
     {
         // Check that a round trip loses no data. If the value cannot be deserialized locally at all, send it anyway, because the receiver
         // may use a different type. The receiver reports its own decoding errors.
         var bytes = Encode(datum, LimitedBuffer.GetLimit(writer));
         if (!IsProvenToRoundTrip(datum, bytes) && _isDeserializable.Value && TryDecode(bytes, out var copy))
-            RoundTripVerifier.Verify(datum, copy, UnderlyingReadContract);
+            RoundTripVerifier.Verify(datum, copy, UnderlyingReadContract, allowed);
         writer.Write(bytes);
     }
 

@@ -15,7 +15,7 @@ namespace Mosaik.Primitives;
 /// "Order.Total would be read back with another value". A "contract" is a type's System.Text.Json metadata, or null for other serializers.
 /// </summary>
 /// <remarks><see cref="ComparedMembers"/> explains stored members, private fields and computed properties.</remarks>
-internal sealed class RoundTripVerifier
+internal sealed class RoundTripVerifier(AllowedLosses allowed)
 {
     // Limits the recursion into members that have no contract. Members with a contract need no limit, because the serializer has already
     // traversed them successfully.
@@ -31,7 +31,8 @@ internal sealed class RoundTripVerifier
 
     /// <summary>Throws if a value differs from its copy, which was deserialized from JSON with <paramref name="contract"/>.</summary>
     /// <exception cref="InvalidDataException">The copy differs.</exception>
-    public static void Verify<T>(T value, T copy, JsonTypeInfo? contract) => ThrowIfLost<T>(new RoundTripVerifier().Compare(value, copy, contract, depth: 0));
+    public static void Verify<T>(T value, T copy, JsonTypeInfo? contract, AllowedLosses allowed = AllowedLosses.None) =>
+        ThrowIfLost<T>(new RoundTripVerifier(allowed).Compare(value, copy, contract, depth: 0));
 
     /// <summary>
     /// Throws if a value differs from its copy, which was produced by a non-JSON serializer. It is unknown which members that serializer
@@ -39,17 +40,17 @@ internal sealed class RoundTripVerifier
     /// than the original.
     /// </summary>
     /// <exception cref="InvalidDataException">The copy differs.</exception>
-    public static void Verify<T>(T value, T copy, ReadOnlySpan<byte> bytes, Func<T, byte[]> encode)
+    public static void Verify<T>(T value, T copy, ReadOnlySpan<byte> bytes, Func<T, byte[]> encode, AllowedLosses allowed = AllowedLosses.None)
     {
         var hasLostDerivedType = copy is not (null or IEnumerable) && value is not null && value.GetType().IsSubclassOf(copy.GetType());
         // Different bytes count only if the serializer is deterministic, which encoding the original again shows.
         if (hasLostDerivedType || (!MatchesEncoding(copy, bytes, encode) && MatchesEncoding(value, bytes, encode)))
-            Verify(value, copy, contract: null);
+            Verify(value, copy, contract: null, allowed);
     }
 
     /// <summary>Throws if a copy that a non-JSON serializer has produced lacks a comparer, which its bytes cannot show.</summary>
     /// <exception cref="InvalidDataException">The copy lacks a comparer.</exception>
-    public static void VerifyComparers<T>(T value, T copy) => ThrowIfLost<T>(new RoundTripVerifier().FindLostComparer(value, copy, depth: 0));
+    public static void VerifyComparers<T>(T value, T copy) => ThrowIfLost<T>(new RoundTripVerifier(AllowedLosses.None).FindLostComparer(value, copy, depth: 0));
 
     private static void ThrowIfLost<T>(Loss? loss)
     {
@@ -111,7 +112,7 @@ internal sealed class RoundTripVerifier
         var isJsonObject = contract is not null && contract.HasProperties();
         if (!isJsonObject && value is IEnumerable items and not string && copy is IEnumerable copies)
         {
-            if (CollectionComparers.IsLost(value, copy))
+            if (!allowed.HasFlag(AllowedLosses.Comparers) && CollectionComparers.IsLost(value, copy))
                 return LostComparer;
             var itemLoss = CompareItems(items, copies, contract, depth);
             if (itemLoss is not null || value.GetType() != copyType)
@@ -195,7 +196,7 @@ internal sealed class RoundTripVerifier
         var members = GetComparedMembers(copy.GetType(), contract);
         foreach (var events in members.PendingEventLists)
         {
-            if (HasItems(events.Getter(value)) && !HasItems(events.Getter(copy)))
+            if (!allowed.HasFlag(AllowedLosses.PendingEvents) && HasItems(events.Getter(value)) && !HasItems(events.Getter(copy)))
                 return new($".{events.Name}", "has events, but would be read back empty", events.Fix);
         }
 
@@ -237,7 +238,7 @@ internal sealed class RoundTripVerifier
                 continue;
 
             // Ignore the difference if a second call on the original differs too, for example because the getter reads the clock.
-            var isDeterministic = new RoundTripVerifier().Compare(original, member.Getter(value), member.Contract, depth + 1) is null;
+            var isDeterministic = new RoundTripVerifier(allowed).Compare(original, member.Getter(value), member.Contract, depth + 1) is null;
             if (isDeterministic)
                 return new Loss($".{member.Name}{loss.Path}", loss.Effect, loss.Fix ?? member.Fix);
         }

@@ -8,7 +8,7 @@ namespace Mosaik.Primitives;
 /// Verifies every encoded value by decoding it again, and rejects the value if decoding fails or yields different data. Serializers such as
 /// System.Text.Json can write values that they cannot read. A single unreadable command in a Raft log would stop every node in the group.
 /// </summary>
-internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumCodec<T>
+internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec, AllowedLosses allowed = AllowedLosses.None) : IDatumCodec<T>
 {
     public IDatumCodec<T> Inner => codec;
 
@@ -19,14 +19,15 @@ internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumC
         {
             if (json.Decode(bytes, out var jsonCopy) is { } error)
                 throw new InvalidDataException($"Its JSON cannot be read back: {error.Message}", error);
-            RoundTripVerifier.Verify(datum, jsonCopy, json.UnderlyingReadContract);
+            RoundTripVerifier.Verify(datum, jsonCopy, json.UnderlyingReadContract, allowed);
         }
         else
         {
             if (!codec.TryDecode(bytes, out var copy))
                 throw new InvalidDataException($"{codec.GetType().GetDisplayName()} cannot read back the bytes that it wrote.");
-            RoundTripVerifier.Verify(datum, copy, bytes, value => EncodeToArray(value, int.MaxValue));
-            RoundTripVerifier.VerifyComparers(datum, copy);
+            RoundTripVerifier.Verify(datum, copy, bytes, value => EncodeToArray(value, int.MaxValue), allowed);
+            if (!allowed.HasFlag(AllowedLosses.Comparers))
+                RoundTripVerifier.VerifyComparers(datum, copy);
         }
 
         writer.Write(bytes);

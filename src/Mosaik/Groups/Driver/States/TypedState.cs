@@ -137,7 +137,7 @@ internal sealed class TypedState<TState>(ISnapshotable<TState> machine) : ITyped
     {
         var difference = CopyComparer.FindDifference(state, copy, checksSharing: true);
         if (difference is not null || !RuntimeFeature.IsDynamicCodeSupported)
-            RoundTripVerifier.Verify(state, copy, Codec.UnderlyingReadContract);
+            RoundTripVerifier.Verify(state, copy, Codec.UnderlyingReadContract, AllowedLosses.PendingEvents);
         if (difference is not null)
             throw new InvalidDataException($"After a snapshot is loaded, State{difference.Path} {difference.Effect}. {difference.Fix}.");
     }
