@@ -5,6 +5,7 @@ using Mosaik.Functions;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Tests.Groups;
+using Mosaik.Tests.Networking;
 using PolyType;
 
 namespace Mosaik.Tests.Codecs;
@@ -89,6 +90,22 @@ public sealed class ChangedValueTests : IDisposable
         Assert.All(reports, static report => Assert.Equal((7, 1), (report.Order.Id, report.Prices.ByCode["eur"])));
         Assert.False(reports[0].Prices.ByCode.ContainsKey("EUR"));
         Assert.Empty(reports[0].Order.DomainEvents);
+    });
+
+    [Fact]
+    public void The_leader_logs_once_why_a_forwarded_query_gets_no_result() => _world.Run(async () =>
+    {
+        var log = new ListLogger();
+        Network[] nodes = [await _world.StartAsync(log: log), await _world.StartAsync(log: log)];
+        var groups = Array.ConvertAll(nodes, static node => node.Groups.Join(GroupWorld.Key, new Reporter(), GroupOptions.Replicas(2) with { Format = DatumFormat.Json() }));
+        await _world.DiscoverAsync(nodes);
+        foreach (var group in groups.Concat(groups))
+        {
+            await group.When.Online();
+            await Assert.ThrowsAnyAsync<Exception>(() => _world.WithinAsync(group.QueryAsync(-1, Consistency.Strong), seconds: 60));
+        }
+
+        Assert.Single(log.Lines, static line => line.ToString().Contains("a query from another member has failed", StringComparison.Ordinal));
     });
 
     // Under Native AOT, this is the check of a typed state.

@@ -280,6 +280,10 @@ internal static partial class GroupsLog
         + "without verification, and this member is not compared with the others. Raise the memory limit, or write the snapshots by hand.")]
     public static partial void StateIsNotVerified(ILogger logger, GroupId group, long bytes);
 
+    [LoggerMessage(4093, LogLevel.Warning,
+        "Group {Group:N}: a query from another member has failed here, so its caller sees only a timeout. Later failures are not logged.")]
+    public static partial void ForwardedQueryFailed(ILogger logger, GroupId group, Exception error);
+
     [LoggerMessage(9443, LogLevel.Information, "Group {Group:N}: this node has replaced its state with the state of {Source:N}, as an operator requested.")]
     public static partial void StateRepaired(ILogger logger, GroupId group, PeerId source);
 

@@ -34,6 +34,7 @@ internal partial class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMac
     private readonly List<ReadOnlyMemory<byte>> _commandsWithoutHeaders = [];
     private IBuiltInMachine<TCommand>? _builtIn;
     private GroupContext? _context;
+    private bool _hasReportedQuery;
     private ApplicationSnapshots? _applicationSnapshots; // null for a built-in data type, and without snapshots
     private bool _splitsBatches;
     private StateMachineUsage _usage; // detects an instance that is shared, or has state from an earlier group
@@ -363,6 +364,12 @@ internal partial class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMac
             error = failure;
             return false;
         }
+    }
+
+    public void OnForwardedQueryFailed(Exception error)
+    {
+        if (_context is { } context && !Interlocked.Exchange(ref _hasReportedQuery, value: true))
+            GroupsLog.ForwardedQueryFailed(context.Logger, context.GroupId, error);
     }
 
     [SuppressMessage("Design", "CA1031", Justification = "user code; an exception counts as a rejection")]

@@ -83,6 +83,11 @@ internal interface IRaftMachine
     /// <summary>Runs an encoded query against the current state. <paramref name="error"/> comes from the state machine or a codec.</summary>
     bool TryQuery(ReadOnlyMemory<byte> query, out ReadOnlyMemory<byte> result, out Exception? error);
 
+    /// <summary>Reports the error of another member's query, because the protocol cannot send it to the caller.</summary>
+    void OnForwardedQueryFailed(Exception error)
+    {
+    }
+
     /// <summary>Reports which leader will answer a local caller's query, unless the query is forwarded again.</summary>
     void OnQueryForwarded(object call, PeerId leader)
     {

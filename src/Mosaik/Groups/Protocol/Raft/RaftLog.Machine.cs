@@ -76,8 +76,10 @@ internal sealed partial class RaftLog
     /// <summary>Answers a query that another member has forwarded. A rejected query gets no response, so its caller times out.</summary>
     public void ExecuteQuery(BondView sender, ulong requestId, ReadOnlyMemory<byte> query)
     {
-        if (_machine.TryQuery(query, out var result, out _) && result.Length <= RaftWire.MaxPayload - RaftWire.Overhead)
+        if (_machine.TryQuery(query, out var result, out var error) && result.Length <= RaftWire.MaxPayload - RaftWire.Overhead)
             _step.Send(sender, RaftFrames.EncodeForwardQueryResponse(requestId, result.Span, Committed.Index));
+        else if (error is not null)
+            _machine.OnForwardedQueryFailed(error);
     }
 
     // A replay rebuilds the state, and completes no calls. logEnd only overrides the last log position reported to the state machine.
