@@ -46,7 +46,7 @@ internal sealed class ContextOutbox
             db.SaveChangesFailed -= OnSaveFailed;
             db.SavedChanges -= OnSaved;
             onReleased();
-            if (!Jobs.OnReleased())
+            if (!Jobs.OnReleased() || !_events.HasSaved) // an exception may end a request before its first save
                 return;
             transactions.ResetState(); // closes the connection, because the exception ends the disposal of the context's services
             throw new InvalidOperationException(

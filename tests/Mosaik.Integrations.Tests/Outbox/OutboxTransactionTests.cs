@@ -246,6 +246,32 @@ public sealed class OutboxTransactionTests
 
     [Theory, Slow]
     [InlineData(false), InlineData(true)]
+    public async Task Disposal_hides_no_exception_of_a_request_that_has_written_nothing(bool isPooled)
+    {
+        await using var shop = await OutboxShop.StartAsync(isPooled: isPooled);
+        await RunAsync(static db => db.SaveChangesAsync()); // a pool reuses this context
+
+        await Assert.ThrowsAsync<TimeoutException>(() => RunAsync(db =>
+        {
+            db.Enqueue(shop.Mails, "abandoned");
+            throw new TimeoutException();
+        }));
+        await AssertRefusedAsync(() => RunAsync(async db =>
+        {
+            await db.Purchases.ExecuteDeleteAsync();
+            db.Enqueue(shop.Mails, "forgotten");
+        }), "call SaveChanges after Enqueue");
+        Assert.Empty(await shop.DrainAsync());
+
+        async Task RunAsync(Func<StoreContext, Task> request)
+        {
+            using var scope = shop.CreateScope();
+            await request(scope.ServiceProvider.GetRequiredService<StoreContext>());
+        }
+    }
+
+    [Theory, Slow]
+    [InlineData(false), InlineData(true)]
     public async Task A_context_that_loses_jobs_together_with_their_changes_hides_no_exception(bool isPooled)
     {
         await using var shop = await OutboxShop.StartAsync(isPooled: isPooled);
