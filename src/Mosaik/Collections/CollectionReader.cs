@@ -149,6 +149,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         GC.SuppressFinalize(this);
         if (_handle.Owner is not null || Interlocked.Exchange(ref _disposed, 1) != 0)
             return;
+        if (_checkedWrites is not null)
+            await _checkedWrites.DrainAsync(_handle.Collections.Context.TimeProvider).ConfigureAwait(false);
         Instance.AdjustWriterCount(_handle.Preference, -1); // does nothing for a read-only handle, whose preference is null
         await _handle.Collections.Services.ReleaseAsync(Instance).ConfigureAwait(false);
     }
@@ -168,10 +170,13 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private protected ValueCodec<T> GetValueCodec<T>() => (ValueCodec<T>)View.Codec!; // a handle has the same value type as its instance
 
     /// <summary>Waits until the state contains every write acknowledged before the call.</summary>
+    internal ValueTask WaitUntilCurrentAsync(CancellationToken cancellationToken) => AwaitBarrierAsync(requiresOpenHandle: true, cancellationToken);
+
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    internal async ValueTask WaitUntilCurrentAsync(CancellationToken cancellationToken)
+    internal async ValueTask AwaitBarrierAsync(bool requiresOpenHandle, CancellationToken cancellationToken)
     {
-        ThrowIfDisposed();
+        if (requiresOpenHandle)
+            ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
         TransactionGuard.CheckRead(Instance.Group.Quota);
         var timeout = _handle.Options.WriteTimeout;
@@ -184,7 +189,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         }
         catch (CollectionClosedException) when (instance.Successor is not null) // the reader has moved to its writers' group
         {
-            await WaitUntilCurrentAsync(cancellationToken).ConfigureAwait(false);
+            await AwaitBarrierAsync(requiresOpenHandle, cancellationToken).ConfigureAwait(false);
         }
     }
 

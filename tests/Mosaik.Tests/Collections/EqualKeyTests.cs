@@ -128,5 +128,31 @@ public sealed class EqualKeyTests : IDisposable
         Assert.Equal((1.5m, OfflineOutcome.NotSubmitted), (error.Arguments, error.Outcome));
     });
 
+    [Fact]
+    public void A_write_that_precedes_the_disposal_of_its_handle_is_applied()
+    {
+        using var stored = new StoredWorld();
+        stored.Run(async () =>
+        {
+            var sets = Array.ConvertAll(await stored.StartAsync(3), static host => host.Node.Collections.Set<decimal>("prices", new() { Safety = Safety.Majority(3) }));
+            foreach (var set in sets)
+                await set.CatchUpAsync();
+
+            var write = sets[1].AddAsync(1.5m);
+            await sets[1].DisposeAsync();
+            await write;
+            Assert.True(await sets[0].ContainsAsync(1.5m));
+        });
+    }
+
+    [Fact]
+    public void A_write_without_a_quorum_delays_the_disposal_only_briefly() => _world.Run(async () =>
+    {
+        var set = (await _world.JoinAsync()).Collections.Set<decimal>("prices", new() { Safety = Safety.Majority(3) });
+        var write = set.AddAsync(1.5m);
+        await set.DisposeAsync();
+        await Assert.ThrowsAsync<CollectionClosedException>(async () => await write); // not the error of its timeout
+    });
+
     public sealed record Shift(string Worker, DateTime? Day, decimal Hours);
 }

@@ -10,8 +10,27 @@ namespace Mosaik.Collections.Driver;
 /// <remarks>Each waiting write holds a reservation of the memory quota, which bounds the queue.</remarks>
 internal sealed class CheckedWrites(CollectionReader handle, TaskScheduler scheduler, Func<CollectionState, CommandCheck> createCheck)
 {
+    private static readonly TimeSpan MaxDrainTime = TimeSpan.FromSeconds(2);
+
     private readonly Lock _lock = new();
     private List<Func<Task<CommandCheck>, Task>>? _waiting; // null while no batch runs
+    private Completion? _idle;
+
+    /// <summary>Waits for the accepted writes. The wait is short, so that a missing quorum does not delay a shutdown.</summary>
+    public async ValueTask DrainAsync(TimeProvider time)
+    {
+        Completion idle;
+        lock (_lock)
+        {
+            if (_waiting is null)
+                return;
+            idle = _idle ??= new(scheduler);
+        }
+
+        // A write that is still waiting reports its outcome to its own caller.
+        using var limit = new CancellationTokenSource(MaxDrainTime, time);
+        await idle.WaitAsync(limit.Token).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
 
     /// <summary>Checks a command, and passes its prepared form to <paramref name="submit"/>.</summary>
     /// <exception cref="InvalidOperationException">The command would give a wrong result.</exception>
@@ -71,13 +90,15 @@ internal sealed class CheckedWrites(CollectionReader handle, TaskScheduler sched
         {
             var batch = _waiting is [_, ..] ? _waiting : null;
             _waiting = batch is null ? null : [];
+            if (batch is null)
+                Interlocked.Exchange(ref _idle, value: null)?.TrySetResult();
             return batch;
         }
     }
 
     private async Task<CommandCheck> CatchUpAsync()
     {
-        await handle.WaitUntilCurrentAsync(CancellationToken.None).ConfigureAwait(false);
+        await handle.AwaitBarrierAsync(requiresOpenHandle: false, CancellationToken.None).ConfigureAwait(false);
         return createCheck(handle.SharedInstance.State);
     }
 }
