@@ -121,6 +121,19 @@ public sealed class EqualKeyTests : IDisposable
     });
 
     [Fact]
+    public void A_removal_must_name_one_of_several_stored_forms() => _world.Run(async () =>
+    {
+        var map = (await _world.JoinAsync()).Collections.Map<decimal, int>("prices");
+        await map.SetAsync(2m, 0);
+        await map.SharedInstance.Group.ExecuteAsync(MapCommands<decimal, int>.EncodeSetMany([new(1.0m, 1), new(1.00m, 2), new(1.000m, 3)]));
+
+        var error = await Assert.ThrowsAsync<InvalidOperationException>(async () => await map.RemoveAsync(1m));
+        Assert.Contains("was refused", error.Message, StringComparison.Ordinal);
+        await map.RemoveAsync(1.00m);
+        Assert.Equal([0, 1, 3], map.Values.Order());
+    });
+
+    [Fact]
     public void A_write_without_a_quorum_fails_with_its_arguments() => _world.Run(async () =>
     {
         var set = (await _world.JoinAsync()).Collections.Set<decimal>("prices", new() { Safety = Safety.Majority(3) });

@@ -67,7 +67,7 @@ internal sealed class CheckedWrites(CollectionReader handle, TaskScheduler sched
             var outcome = await submit(prepared).ConfigureAwait(false);
 
             // Another node can have written between the check and the commit. Only a check by the replicas could prevent that.
-            return createCheck(handle.SharedInstance.PublishedState).Prepare(prepared, out _) is { } conflict
+            return createCheck(handle.SharedInstance.PublishedState).Prepare(prepared, out _, isApplied: true) is { } conflict
                 ? throw new InvalidOperationException($"The write to the collection {handle.StoreId:N} was applied, but conflicts with a simultaneous write. {conflict}.")
                 : outcome;
         }

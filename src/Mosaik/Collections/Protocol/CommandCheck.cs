@@ -22,7 +22,7 @@ internal sealed class CommandCheck(
 
     /// <summary>Gives each key of a command the form that the collection already has, and returns why the command would give a wrong result, or null.</summary>
     /// <remarks>A new key keeps its form, so that Rust nodes and earlier releases find it as the application has written it.</remarks>
-    public string? Prepare(ReadOnlyMemory<byte> command, out byte[] prepared)
+    public string? Prepare(ReadOnlyMemory<byte> command, out byte[] prepared, bool isApplied = false)
     {
         string? problem = null;
         var isRemoval = command.Span[0] == removeTag;
@@ -34,10 +34,15 @@ internal sealed class CommandCheck(
             if (keys is null)
                 return key.ToArray();
             var stored = keys.FindStored(state.Items, key.Span);
-            if (stored.Count > 1 && !isRemoval)
-                problem ??= "The collection has equal keys whose decimals have different scales, or whose times have different kinds. Remove all but one of them";
+            var exact = stored.Find(item => item.KeyBytes.SequenceEqual(key.Span));
+            if (stored.Count > 1 && !(isRemoval && (isApplied || exact is not null)))
+            {
+                problem ??= "The collection has equal keys whose decimals have different scales, or whose times have different kinds. "
+                    + "Remove all but one of them, with the keys that enumerating the collection returns";
+            }
+
             if (stored.Count > 0)
-                return (stored.Find(item => item.KeyBytes.SequenceEqual(key.Span)) ?? stored[0]).KeyBytes.ToArray();
+                return (exact ?? stored[0]).KeyBytes.ToArray();
             var normalized = keys.Normalize(key.Span);
             return _newKeys.GetValueOrDefault(normalized) ?? (_newKeys[normalized] = key.ToArray());
         }
