@@ -120,6 +120,18 @@ public sealed class ChangedValueTests : IDisposable
         Assert.Throws<InvalidDataException>(() => RoundTripVerifier.Verify(report, copy, codec.UnderlyingReadContract, AllowedLosses.PendingEvents));
     }
 
+    [Fact]
+    public void The_search_for_comparers_skips_plain_elements()
+    {
+        var value = Enumerable.Range(0, 10_000).ToDictionary(static i => i);
+        var copy = new Dictionary<int, int>(value);
+        RoundTripVerifier.VerifyComparers(value, copy); // fills the caches
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        RoundTripVerifier.VerifyComparers(value, copy);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, value.Count);
+    }
+
     private static Map<int, T> Open<T>(Network node, DatumFormat format)
         where T : notnull => node.Collections.Map<int, T>(typeof(T).Name, new CollectionOptions { Safety = Safety.Majority(1), Format = format });
 

@@ -135,6 +135,12 @@ internal sealed class RoundTripVerifier(AllowedLosses allowed)
             return null;
         if (CollectionComparers.IsLost(value, copy))
             return LostComparer;
+        if (value is IEnumerable && value.GetType() is { GenericTypeArguments: [_, ..] arguments } type && MemberStorage.IsFrameworkType(type)
+            && !Array.Exists(arguments, CollectionComparers.MayOccurIn))
+        {
+            return null; // no element can have a comparer, and enumerating would box each one
+        }
+
         IEnumerable<(string Path, object? Value, object? Copy)> parts = value is IEnumerable items && copy is IEnumerable copies
             ? items.Cast<object?>().Zip(copies.Cast<object?>(), static (item, copied) => ("[]", item, copied))
             : GetComparedMembers(copy.GetType(), contract: null).StoredMembers.Where(_ => copy.GetType().IsInstanceOfType(value))
