@@ -105,7 +105,7 @@ public sealed class ChangedValueTests : IDisposable
             await Assert.ThrowsAnyAsync<Exception>(() => _world.WithinAsync(group.QueryAsync(-1, Consistency.Strong), seconds: 60));
         }
 
-        Assert.Single(log.Lines, static line => line.ToString().Contains("a query from another member has failed", StringComparison.Ordinal));
+        Assert.Single(log.Lines, static line => line.Id == 4093);
     });
 
     // Under Native AOT, this is the check of a typed state.
