@@ -69,12 +69,14 @@ internal static class Nondeterminism
         var input = operation switch
         {
             IConversionOperation { ConstantValue.HasValue: false } cast => cast.Operand,
-            IInvocationOperation { Arguments.Length: 1 } call when call.TargetMethod.ContainingType.GetFullName() is "System.Convert" or "System.Decimal" => call.Arguments[0].Value,
+            IInvocationOperation { Arguments.Length: 1 } call
+                when call.TargetMethod.ContainingType.GetFullName() is "System.Convert" or "System.Decimal" => call.Arguments[0].Value,
             IObjectCreationOperation { Arguments.Length: 1 } creation => creation.Arguments[0].Value,
             _ => null,
         };
         return (GetNumberType(input?.Type), GetNumberType(operation.Type))
-            is (SpecialType.System_Double or SpecialType.System_Single, SpecialType.System_Decimal) or (SpecialType.System_Decimal, SpecialType.System_Double or SpecialType.System_Single);
+            is (SpecialType.System_Double or SpecialType.System_Single, SpecialType.System_Decimal)
+            or (SpecialType.System_Decimal, SpecialType.System_Double or SpecialType.System_Single);
 
         static SpecialType? GetNumberType(ITypeSymbol? type) =>
             (type is INamedTypeSymbol { OriginalDefinition.SpecialType: SpecialType.System_Nullable_T } nullable ? nullable.TypeArguments[0] : type)?.SpecialType;
