@@ -1,9 +1,11 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using Mosaik.Collections;
+using Mosaik.Functions;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Tests.Groups;
+using Mosaik.Tests.Networking;
 using PolyType;
 
 namespace Mosaik.Tests.Codecs;
@@ -69,6 +71,67 @@ public sealed class ChangedValueTests : IDisposable
         Assert.Throws<InvalidDataException>(() => LimitedBuffer.Encode(DatumFormat.Json().GetCodec<Prices>(), prices, int.MaxValue));
     });
 
+    [Fact]
+    public void A_result_may_lose_its_comparer_and_its_events() => _world.Run(async () =>
+    {
+        var nodes = await _world.StartManyAsync(2);
+        var groups = Array.ConvertAll(nodes, static node => node.Groups.Join(GroupWorld.Key, new Reporter(), GroupOptions.Replicas(2) with { Format = DatumFormat.Json() }));
+        var function = new FunctionDefinition<int, Report>("report") { Format = DatumFormat.Json() };
+        await using var handler = nodes[0].Functions.Serve(function, static (id, _) => Report.Create(id));
+        await _world.DiscoverAsync(nodes);
+
+        List<Report> reports = [await nodes[1].Functions.Caller(function).CallAsync(7)];
+        foreach (var group in groups)
+        {
+            await group.When.Online();
+            reports.Add((await group.QueryAsync(7, Consistency.Strong)).Result);
+        }
+
+        Assert.All(reports, static report => Assert.Equal((7, 1), (report.Order.Id, report.Prices.ByCode["eur"])));
+        Assert.False(reports[0].Prices.ByCode.ContainsKey("EUR"));
+        Assert.Empty(reports[0].Order.DomainEvents);
+    });
+
+    [Fact]
+    public void The_leader_logs_once_why_a_forwarded_query_gets_no_result() => _world.Run(async () =>
+    {
+        var log = new ListLogger();
+        Network[] nodes = [await _world.StartAsync(log: log), await _world.StartAsync(log: log)];
+        var groups = Array.ConvertAll(nodes, static node => node.Groups.Join(GroupWorld.Key, new Reporter(), GroupOptions.Replicas(2) with { Format = DatumFormat.Json() }));
+        await _world.DiscoverAsync(nodes);
+        foreach (var group in groups.Concat(groups))
+        {
+            await group.When.Online();
+            await Assert.ThrowsAnyAsync<Exception>(() => _world.WithinAsync(group.QueryAsync(-1, Consistency.Strong), seconds: 60));
+        }
+
+        Assert.Single(log.Lines, static line => line.Id == 4093);
+    });
+
+    // Under Native AOT, this is the check of a typed state.
+    [Fact]
+    public void A_check_that_allows_events_still_refuses_a_lost_comparer()
+    {
+        var codec = (JsonDatumCodec<Report>)DatumFormat.Json().GetCodec<Report>();
+        var report = Report.Create(1);
+        Assert.True(codec.TryDecode(codec.Encode(report), out var copy));
+
+        RoundTripVerifier.Verify(report with { Prices = copy.Prices }, copy, codec.UnderlyingReadContract, AllowedLosses.PendingEvents);
+        Assert.Throws<InvalidDataException>(() => RoundTripVerifier.Verify(report, copy, codec.UnderlyingReadContract, AllowedLosses.PendingEvents));
+    }
+
+    [Fact]
+    public void The_search_for_comparers_skips_plain_elements()
+    {
+        var value = Enumerable.Range(0, 10_000).ToDictionary(static i => i);
+        var copy = new Dictionary<int, int>(value);
+        RoundTripVerifier.VerifyComparers(value, copy); // fills the caches
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        RoundTripVerifier.VerifyComparers(value, copy);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, value.Count);
+    }
+
     private static Map<int, T> Open<T>(Network node, DatumFormat format)
         where T : notnull => node.Collections.Map<int, T>(typeof(T).Name, new CollectionOptions { Safety = Safety.Majority(1), Format = format });
 
@@ -133,6 +196,22 @@ public sealed class ChangedValueTests : IDisposable
         public Dictionary<string, int> ByCode { get; } = new(StringComparer.OrdinalIgnoreCase);
 
         public ImmutableHashSet<string> Names { get; set; } = [];
+    }
+
+    private sealed record Report(Prices Prices, Order Order)
+    {
+        public static Report Create(int id) => new(new(new(StringComparer.OrdinalIgnoreCase) { ["eur"] = 1 }), new() { Id = id, DomainEvents = { "paid" } });
+    }
+
+    private sealed class Reporter : IStateMachine<int, int, Report>
+    {
+        public UniqueId Signature { get; } = UniqueId.From("reporter");
+
+        public void Apply(int command, in ApplyContext context)
+        {
+        }
+
+        public Report Query(int query) => query >= 0 ? Report.Create(query) : throw new KeyNotFoundException("no such report");
     }
 
     private sealed class Sink : IStateMachine<Prices, Unit, int>

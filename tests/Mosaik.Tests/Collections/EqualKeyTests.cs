@@ -121,11 +121,50 @@ public sealed class EqualKeyTests : IDisposable
     });
 
     [Fact]
+    public void A_removal_must_name_one_of_several_stored_forms() => _world.Run(async () =>
+    {
+        var map = (await _world.JoinAsync()).Collections.Map<decimal, int>("prices");
+        await map.SetAsync(2m, 0);
+        await map.SharedInstance.Group.ExecuteAsync(MapCommands<decimal, int>.EncodeSetMany([new(1.0m, 1), new(1.00m, 2), new(1.000m, 3)]));
+
+        var error = await Assert.ThrowsAsync<InvalidOperationException>(async () => await map.RemoveAsync(1m));
+        Assert.Contains("was refused", error.Message, StringComparison.Ordinal);
+        await map.RemoveAsync(1.00m);
+        Assert.Equal([0, 1, 3], map.Values.Order());
+    });
+
+    [Fact]
     public void A_write_without_a_quorum_fails_with_its_arguments() => _world.Run(async () =>
     {
         var set = (await _world.JoinAsync()).Collections.Set<decimal>("prices", new() { Safety = Safety.Majority(3) });
         var error = await Assert.ThrowsAsync<CollectionOfflineException<decimal>>(async () => await set.AddAsync(1.5m));
         Assert.Equal((1.5m, OfflineOutcome.NotSubmitted), (error.Arguments, error.Outcome));
+    });
+
+    [Fact]
+    public void A_write_that_precedes_the_disposal_of_its_handle_is_applied()
+    {
+        using var stored = new StoredWorld();
+        stored.Run(async () =>
+        {
+            var sets = Array.ConvertAll(await stored.StartAsync(3), static host => host.Node.Collections.Set<decimal>("prices", new() { Safety = Safety.Majority(3) }));
+            foreach (var set in sets)
+                await set.CatchUpAsync();
+
+            var write = sets[1].AddAsync(1.5m);
+            await sets[1].DisposeAsync();
+            await write;
+            Assert.True(await sets[0].ContainsAsync(1.5m));
+        });
+    }
+
+    [Fact]
+    public void A_write_without_a_quorum_delays_the_disposal_only_briefly() => _world.Run(async () =>
+    {
+        var set = (await _world.JoinAsync()).Collections.Set<decimal>("prices", new() { Safety = Safety.Majority(3) });
+        var write = set.AddAsync(1.5m);
+        await set.DisposeAsync();
+        await Assert.ThrowsAsync<CollectionClosedException>(async () => await write); // not the error of its timeout
     });
 
     public sealed record Shift(string Worker, DateTime? Day, decimal Hours);
