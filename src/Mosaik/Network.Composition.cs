@@ -16,6 +16,7 @@ using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Driver.Clients;
+using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Mainline;
 using Mosaik.Mdns.Driver;
 using Mosaik.Monitoring;
@@ -301,7 +302,10 @@ public sealed partial class Network
         context.BackupPort = _options.ParseBackupSettings() is { } backup ? new NodeBackup(_groups, backup) { CreateAdjuster = Tables.Driver.QueueRestore.Create } : null;
         var services = new ServiceRegistry(_groups);
         _collections = new NetworkCollections(services, Streams, CreateLogger("Collections"));
-        _groups.BeforeLeaving = () => Task.WhenAll(services.PrepareToLeaveAsync(), Jobs.FlushClientsAsync(_options.ShutdownTimeout * ClientFlushFraction));
+        NodeOutboxes.Of(context).FlushTimeout = _options.ShutdownTimeout * ClientFlushFraction;
+        _groups.BeforeLeaving = () => Task.WhenAll(
+            services.PrepareToLeaveAsync(), Jobs.FlushClientsAsync(_options.ShutdownTimeout * ClientFlushFraction),
+            Task.WhenAll(Groups.Drivers.Select(static driver => driver.Context.Outbox?.PrepareToLeaveAsync() ?? Task.CompletedTask)));
 
         // The memory budget calls this to limit the collections' cache of deserialized values, and gets the cache's current size back.
         context.Budget.LimitDecodedValues = limit =>
@@ -311,7 +315,7 @@ public sealed partial class Network
         };
         var jobsLogger = CreateLogger("Jobs");
         _jobs = new NetworkJobs(services, jobsLogger);
-        context.CreateOutbox = (machine, options) => Mosaik.Jobs.Driver.Outbox.GroupOutbox.Create(machine, options, services, jobsLogger);
+        context.CreateOutbox = (machine, options) => GroupOutbox.Create(machine, options, services, jobsLogger);
         Local.Router.Register(WireProtocol.QueueClients, new ClientServer(context, _jobs));
         AddMonitor();
         return subsystem;

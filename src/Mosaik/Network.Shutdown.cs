@@ -11,7 +11,7 @@ namespace Mosaik;
 public sealed partial class Network
 {
     // When each shutdown phase must have finished, as a fraction of ShutdownTimeout since the start of the shutdown.
-    private const double ClientFlushFraction = 0.2; // send the pending jobs of queue clients; the vote handover starts afterwards
+    private const double ClientFlushFraction = 0.2; // send the pending jobs of queue clients and outboxes; the vote handover starts afterwards
     private const double BroadcastDeliveryFraction = 0.4; // deliver the broadcasts that were already sent
     private const double VoteHandoverFraction = 0.5; // hand over the Raft votes; each group measures this from the start of its handover
     private const double DepartureFraction = 0.8; // drain the queues, and notify the peers

@@ -177,6 +177,20 @@ public sealed partial class NetworkGroups
     /// <summary>Releases a handle, and leaves the group if it was the last one.</summary>
     internal async ValueTask ReleaseAsync(GroupInstance instance)
     {
+        if (instance.Driver.Context.Outbox is { } outbox)
+        {
+            lock (_lock)
+            {
+                if (instance.HandleCount > 1)
+                {
+                    instance.HandleCount--;
+                    return;
+                }
+            }
+
+            await outbox.PrepareToLeaveAsync().ConfigureAwait(false); // the handle still counts, so another caller can join in the meantime
+        }
+
         lock (_lock)
         {
             if (--instance.HandleCount > 0)

@@ -91,4 +91,9 @@ internal static partial class JobsLog
         "The outbox of {Outbox} and the work queue {Queue} have different histories, because one of them was restored, recreated or copied. "
         + "Forwarding continues. A restored outbox repeats the jobs in its backup, and a restored queue lacks the jobs forwarded since its backup.")]
     public static partial void HistoriesDiffer(ILogger logger, string outbox, string queue);
+
+    [LoggerMessage(9152, LogLevel.Warning,
+        "The outbox of {Outbox} closes with {Count} jobs for the work queue {Queue}, and no other member is connected. "
+        + "The jobs do not run until a member runs again with that queue open.")]
+    public static partial void JobsRemain(ILogger logger, string outbox, int count, string queue);
 }

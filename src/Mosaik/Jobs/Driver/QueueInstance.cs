@@ -21,7 +21,7 @@ internal sealed class QueueInstance(ServiceDefinition definition, ValueCodec? pa
     /// <summary>Returns null before the driver is set, or if the replica has unloaded jobs to free memory for an incoming snapshot.</summary>
     public override ExportedState? Export() => Driver?.Read(static replica => replica.IsUnloaded ? null : QueueType.Export(replica));
 
-    public override Task PrepareToLeaveAsync() => Driver.StopRemainingWorkersAsync();
+    public override Task PrepareToLeaveAsync() => Task.WhenAll(Driver.StopRemainingWorkersAsync(), Outbox.NodeOutboxes.Of(Driver.Context).FlushAsync(Driver));
 
     public override ValueTask CloseAsync() => Driver.DisposeAsync();
 }

@@ -70,7 +70,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
         _ = driver.Outbox.RegisterUntilClosedAsync(); // never fails
     }
 
-    public Task PrepareToLeaveAsync() => Task.WhenAll(driver.Scheduler.StopAsync(), driver.RemoveEphemeralRowsAsync());
+    public Task PrepareToLeaveAsync() => Task.WhenAll(driver.Scheduler.StopAsync(), driver.RemoveEphemeralRowsAsync(), driver.Outbox.PrepareToLeaveAsync());
 
     /// <summary>For a migration's dry run: returns a function that applies a command to a throwaway table and returns the row count.</summary>
     public Func<byte[], int> CreateScratchReplica()

@@ -85,6 +85,17 @@ internal sealed partial class TableOutboxStore(TableDriver driver, CollectionIns
             StartForwarder().OnCommitted(TableOutbox.GetQueueAddress(write));
     }
 
+    /// <inheritdoc cref="Groups.Driver.Ports.IGroupOutbox.PrepareToLeaveAsync"/>
+    public async Task PrepareToLeaveAsync()
+    {
+        await FlushAsync(closingQueue: null).ConfigureAwait(false);
+        _forwarder?.ReportRemainingJobs(instance.Group.Driver, driver.ReadLocked(static core => core.Outbox.GetWaitingRows()));
+    }
+
+    public Task FlushAsync(JobDriver? closingQueue) => instance.Group.IsOnline && driver.HasOutboxJobs
+        ? StartForwarder().FlushAsync(() => driver.ReadLocked(static core => core.Outbox.GetWaitingRows()), () => instance.Group.IsOnline, closingQueue)
+        : Task.CompletedTask;
+
     // Report no jobs while offline, because the replica may hold jobs that were rolled back or forwarded long ago. The status report
     // already shows the outage.
     public ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken) =>

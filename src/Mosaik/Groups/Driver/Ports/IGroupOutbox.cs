@@ -20,6 +20,9 @@ internal interface IGroupOutbox : IJobSink
     /// <summary>Starts to forward jobs, until the group stops. Called once, before the loop starts.</summary>
     void Start(GroupDriver group);
 
+    /// <summary>Briefly forwards the waiting jobs before a graceful close, and logs those that no member can forward. Thread-safe.</summary>
+    Task PrepareToLeaveAsync();
+
     /// <summary>Returns the <see cref="OutboxHeader"/> for the commands of a call. Thread-safe.</summary>
     byte[] CreateHeader();
 

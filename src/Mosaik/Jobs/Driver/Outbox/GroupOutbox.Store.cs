@@ -127,6 +127,17 @@ internal sealed partial class GroupOutbox : IOutboxStore
         OutboxRow[] FindRows() => Select(ack.Queue, [.. ack.Ids])?.Rows ?? [];
     }
 
+    public async Task PrepareToLeaveAsync()
+    {
+        await FlushAsync(closingQueue: null).ConfigureAwait(false);
+        if (!Status.Core.IsSealed)
+            _forwarder.ReportRemainingJobs(_group, Read(static core => core.GetWaitingRows()));
+    }
+
+    // A follower leaves the rows to the leader, which flushes them before it closes.
+    public Task FlushAsync(JobDriver? closingQueue) =>
+        _forwarder.FlushAsync(() => Read(static core => core.GetWaitingRows()), () => HasCurrentRows && Status.IsLeader, closingQueue);
+
     // A member is online before it has replayed its log, whose later acknowledgements may still correct the rows.
     private async ValueTask<bool> HasCurrentRowsAsync(CancellationToken cancellationToken)
     {

@@ -49,4 +49,7 @@ internal interface IOutboxStore
     /// <summary>Deletes the forwarded rows.</summary>
     /// <returns>True if the acknowledgement took effect but did not match the outbox, which reveals a restore of the outbox or the queue.</returns>
     ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken);
+
+    /// <summary>Waits briefly for the forwarding to a queue that is about to close. A SQL database does not wait.</summary>
+    Task FlushAsync(JobDriver closingQueue) => Task.CompletedTask;
 }

@@ -11,6 +11,9 @@ internal sealed class NodeOutboxes
     private readonly Lock _lock = new();
     private readonly OrderedDictionary<IOutboxStore, Dictionary<string, OutboxLane>> _stores = [];
 
+    /// <summary>The longest time for which a graceful close waits for the forwarding of jobs.</summary>
+    public TimeSpan FlushTimeout { get; set; }
+
     public static NodeOutboxes Of(GroupsContext node) => ByNode.GetValue(node, static _ => new());
 
     public NodeOutboxes Add(IOutboxStore store)
@@ -47,6 +50,8 @@ internal sealed class NodeOutboxes
         lock (_lock)
             return [.. _stores.Keys];
     }
+
+    public Task FlushAsync(JobDriver closingQueue) => Task.WhenAll(GetStores().Select(store => store.FlushAsync(closingQueue)));
 
     public List<OutboxLane> GetLanes(JobDriver queue) =>
         [.. GetStores().SelectMany(store => store.GetAddresses(queue), (store, address) => GetLane(store, address, queue.Context))];

@@ -19,7 +19,7 @@ namespace Mosaik.Jobs.Driver.Outbox;
 /// <see cref="ForwarderCore"/> decides when to poll and which queues are due. Each queue has its own task, so that an unavailable queue does
 /// not delay the others. A string that identifies a queue is its address (<see cref="FormatAddress"/>).
 /// </remarks>
-internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry services, ILogger logger)
+internal sealed partial class OutboxForwarder(IOutboxStore store, ServiceRegistry services, ILogger logger)
 {
     private readonly GroupsContext _context = services.Groups.Context;
     private readonly Signal _signal = new(services.Groups.Context.Scheduler, services.Groups.Context.TimeProvider);

@@ -78,6 +78,8 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
             destination.OldestRow = null;
     }
 
+    public bool HasFailed(string queue) => _queues.GetValueOrDefault(queue) is { FailureReason: not null };
+
     /// <summary>Returns the queues whose rows are overdue. A null queue means that the outbox itself cannot be read.</summary>
     public IEnumerable<(string? Queue, TimeSpan Age, string? Blocker)> FindStuckQueues(TimeSpan now) => _queues
         .Select(entry => (Queue: (string?)entry.Key, Age: now - (entry.Value.OldestRow?.WaitingSince ?? now), Blocker: entry.Value.FailureReason))

@@ -44,6 +44,9 @@ internal abstract class OutboxRows
     public Dictionary<string, long> GetOldestJobTimes() => _queues.Where(static entry => !entry.Value.Rows.IsEmpty)
         .ToDictionary(static entry => entry.Key, static entry => entry.Value.Rows[0].CreatedAt, StringComparer.Ordinal);
 
+    public List<(string Queue, ImmutableList<OutboxRow> Rows)> GetWaitingRows() =>
+        [.. _queues.Where(static entry => !entry.Value.Rows.IsEmpty).Select(static entry => (entry.Key, entry.Value.Rows))];
+
     public bool WasRestoreDetected(OutboxAck ack) => _cursorsAtDetectedRestore.TryGetValue(ack.Queue, out var cursor) && cursor == ack.ExpectedCursor;
 
     public (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)? Find(string queue) => _queues.TryGetValue(queue, out var state) ? state : null;
