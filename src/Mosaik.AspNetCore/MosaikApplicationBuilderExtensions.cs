@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Diagnostics.HealthChecks;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
@@ -41,6 +42,8 @@ public static class MosaikApplicationBuilderExtensions
     /// <remarks>
     /// A replica that is waiting for a leader responds with 503. The reason can contain the addresses of peers, so it is only
     /// logged (event 7110). Unlike with <c>MapHealthChecks</c>, it is not an error, because it occurs briefly during every start.
+    /// The endpoints allow anonymous callers, also under a fallback policy, unless you call <c>RequireAuthorization</c> on the returned
+    /// builder or on an enclosing route group.
     /// </remarks>
     /// <param name="endpoints">The application.</param>
     /// <param name="live">
@@ -64,6 +67,13 @@ public static class MosaikApplicationBuilderExtensions
         var loggers = endpoints.ServiceProvider.GetRequiredService<ILoggerFactory>();
         probeGroup.MapHealthChecks(ready, new HealthCheckOptions { Predicate = ReadinessProbe.IsApplicationCheck })
             .Finally(endpoint => endpoint.RequestDelegate = new ReadinessProbe(endpoint.RequestDelegate!, loggers).InvokeAsync); // MapHealthChecks sets the delegate
+
+        // AllowAnonymous overrides all authorization rules, so it is added last, and only if the application has set none.
+        ((IEndpointConventionBuilder)probeGroup).Finally(static endpoint =>
+        {
+            if (!endpoint.Metadata.Any(static item => item is IAuthorizeData or AuthorizationPolicy or IAuthorizationRequirementData))
+                endpoint.Metadata.Add(new AllowAnonymousAttribute());
+        });
         return probeGroup;
     }
 }

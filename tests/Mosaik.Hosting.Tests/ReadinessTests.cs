@@ -1,4 +1,5 @@
 using System.Net;
+using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.TestHost;
@@ -62,6 +63,37 @@ public sealed class ReadinessTests
         Assert.Equal("false", builder.Configuration["Checkout:Enabled"]);
         await Hosts.StopAsync(second);
         await Hosts.StopAsync(first);
+    }
+
+    [Fact]
+    public async Task The_probes_are_exempt_from_a_fallback_policy_but_not_from_an_explicit_rule()
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.WebHost.UseTestServer();
+        builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Replicas", "1"), new("Mosaik:Key", Hosts.GroupKey)]);
+        builder.Services.AddRouting().AddProtocolNode("shop", Hosts.FastShutdown);
+        builder.Services.AddDataProtection().UseEphemeralDataProtectionProvider();
+        builder.Services.AddAuthentication().AddBearerToken();
+        builder.Services.AddAuthorizationBuilder().SetFallbackPolicy(new AuthorizationPolicyBuilder().RequireAuthenticatedUser().Build());
+        await using var app = builder.Build();
+        app.MapMosaikHealthChecks();
+        app.MapMosaikHealthChecks("/explicit/live", "/explicit/ready").RequireAuthorization();
+        app.MapGroup("/group").RequireAuthorization().MapMosaikHealthChecks();
+        app.MapGet("/orders", static () => "orders");
+        await app.StartAsync();
+
+        using var client = app.GetTestClient();
+        await BusyMachine.UntilAsync(async () => await GetStatusAsync("/ready") == HttpStatusCode.OK);
+        Assert.Equal(HttpStatusCode.OK, await GetStatusAsync("/live"));
+        foreach (var path in (string[])["/orders", "/explicit/live", "/explicit/ready", "/group/live", "/group/ready"])
+            Assert.Equal(HttpStatusCode.Unauthorized, await GetStatusAsync(path));
+        await app.StopAsync();
+
+        async Task<HttpStatusCode> GetStatusAsync(string path)
+        {
+            using var response = await client.GetAsync(path);
+            return response.StatusCode;
+        }
     }
 
     [Fact, Slow]
