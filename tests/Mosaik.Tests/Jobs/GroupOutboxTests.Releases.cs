@@ -74,6 +74,18 @@ public sealed partial class GroupOutboxTests
         Assert.Equal(11, (await members[0].Book.ExecuteAsync("10", new CallOptions())).Reply);
     });
 
+    [Fact]
+    public void A_rollback_that_lacks_a_stored_queue_names_WorkQueues() => _world.Run(async () =>
+    {
+        var settings = new NetworkOptions { Replicas = 1, DataDirectory = _folder.FullName };
+        var (node, _, book) = await JoinAsync(settings, static () => Publish(hasSnapshots: false, "trades", "audit"));
+        await book.ExecuteAsync("0", new CallOptions());
+        await node.DisposeAsync();
+        (_, _, book) = await JoinAsync(settings, static () => Publish(hasSnapshots: false, "trades"));
+        await WaitAsync(5);
+        Assert.Contains("WorkQueues adds a level", book.Driver.Failure?.ToString(), StringComparison.Ordinal);
+    });
+
     [Theory, InlineData(0), InlineData(1)]
     public void A_replay_publishes_nothing_for_finished_commands_if_Apply_now_enqueues_more(int oldJobCount) => _world.Run(async () =>
     {

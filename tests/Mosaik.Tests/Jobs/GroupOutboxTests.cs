@@ -181,6 +181,15 @@ public sealed partial class GroupOutboxTests : IDisposable
         Assert.Equal(["0"], _handled);
     });
 
+    [Theory, InlineData("tardes", 1), InlineData("trades", 0), InlineData("trades", 1 << 20)]
+    public void A_bad_job_stops_the_group_with_its_queue_and_the_remedy(string queue, int length) => _world.Run(async () =>
+    {
+        object payload = length == 0 ? 1 : new string('x', length);
+        var book = (await StartAsync(1, () => new Publisher { OnApply = (_, context) => context.Enqueue(queue, payload) }))[0].Book;
+        var error = await Assert.ThrowsAsync<GroupTerminatedException>(async () => await book.ExecuteAsync("0", new CallOptions()));
+        Assert.Matches($"work queue \"{queue}\".*until you deploy a corrected release", error.ToString());
+    });
+
     [Fact]
     public void Any_string_of_a_caller_is_an_ordering_key() => _world.Run(async () =>
     {

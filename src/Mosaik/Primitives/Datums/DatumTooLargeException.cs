@@ -16,6 +16,9 @@ public sealed class DatumTooLargeException : MosaikException
         Limit = limit;
     }
 
+    internal DatumTooLargeException(string message, int size, int limit)
+        : base(message) => (Size, Limit) = (size, limit);
+
     /// <summary>The size of the serialized value in bytes, or a lower bound if serialization was stopped at the limit.</summary>
     public int Size { get; }
 

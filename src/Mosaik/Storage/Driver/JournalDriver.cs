@@ -318,7 +318,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
 
         var layoutRecord = context.Layouts is { } guard ? StoredLayouts.GetInitialRecord(guard, disk) : null;
         var metadata = context.Metadata with { ConvertedFrom = conversionSource?.ToString(null, null), Layout = layoutRecord?.Text };
-        var directory = new GroupDirectory(disk, _groupId, metadata, settings.InitialVoterCount) { MaxFeatureLevel = settings.MaxLevel };
+        var directory = new GroupDirectory(disk, _groupId, metadata, settings.InitialVoterCount) { MaxFeatureLevel = settings.MaxLevel, HasOutbox = context.Outbox is not null };
         _groupDirectory = directory;
         _groupFileRecorder = new GroupFileRecorder(context, jobs, directory, layoutRecord);
         if (DiscardedHistory is { } discard)

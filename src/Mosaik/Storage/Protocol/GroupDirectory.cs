@@ -29,6 +29,9 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
     /// <summary>The highest feature level (state machine version) to accept. Tools that do not apply commands set no limit.</summary>
     public int MaxFeatureLevel { get; init; } = int.MaxValue;
 
+    /// <summary>Whether the state machine has an outbox, whose work queues determine <see cref="MaxFeatureLevel"/>.</summary>
+    public bool HasOutbox { get; init; }
+
     /// <summary>Replays the journal, or creates a journal if the directory is empty.</summary>
     /// <param name="log">Receives the entries.</param>
     /// <param name="mayQuarantine">Whether a corrupted journal may be quarantined and replaced, because other members may have its data.</param>
@@ -186,7 +189,7 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
 
             // Reject a log that needs a newer state machine. The check applies only in Majority mode (initialVoterCount > 0).
             if (initialVoterCount > 0 && FindLastConfigEntry(journal) is { } last && last.Level > MaxFeatureLevel)
-                throw new JournalFormatException(last.Level, MaxFeatureLevel);
+                throw new JournalFormatException(last.Level, MaxFeatureLevel, HasOutbox);
             var newMetadata = _metadata with { Condition = condition };
             if (newMetadata != storedMetadata)
                 newMetadata.Write(disk);

@@ -9,8 +9,9 @@ internal sealed class JournalFormatException : IOException
     {
     }
 
-    public JournalFormatException(int level, int maxLevel)
-        : base($"A newer release has activated feature level {level} in it; this release supports level {maxLevel}.")
+    public JournalFormatException(int level, int maxLevel, bool hasOutbox)
+        : base($"A newer release has activated feature level {level} in it; this release supports level {maxLevel}."
+            + (hasOutbox ? " Each name in the state machine's WorkQueues adds a level, so a rollback must keep the queues that the newer release has added." : ""))
     {
     }
 

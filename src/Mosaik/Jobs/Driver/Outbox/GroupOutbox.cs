@@ -120,10 +120,27 @@ internal sealed partial class GroupOutbox : IGroupOutbox
         if (!_group.Loop.IsCurrent || _commandTrace is not var (traceParent, traceState))
             throw new InvalidOperationException("A job must be enqueued while Apply runs. Do not keep the ApplyContext for later.");
         if (!_queues.TryGetValue(queue, out var target))
-            throw new InvalidOperationException($"The state machine has not declared the work queue \"{queue}\". List the name in WorkQueues.");
-        var jobOptions = OutboxOrigin.AddHeader((JobOptions?)options, _group.Context.Definition.IdWithoutSafety);
-        var job = target.EncodeJob!(value, jobOptions, traceParent, traceState); // Create has checked that the queue has a payload type
-        _core.Add(queue, job, target.Driver.QuorumUnixTimeMs); // no other thread reads the current command's rows
+            throw new InvalidOperationException($"The state machine has not declared the work queue \"{queue}\". List the name in WorkQueues. {MissingOutbox.Remedy}");
+        try
+        {
+            var jobOptions = OutboxOrigin.AddHeader((JobOptions?)options, _group.Context.Definition.IdWithoutSafety);
+            var job = target.EncodeJob!(value, jobOptions, traceParent, traceState); // Create has checked that the queue has a payload type
+            _core.Add(queue, job, target.Driver.QuorumUnixTimeMs); // no other thread reads the current command's rows
+        }
+        catch (DatumTooLargeException error)
+        {
+            throw new DatumTooLargeException(Explain($"The payload is at least {error.Size} bytes, but is limited to {error.Limit}"), error.Size, error.Limit);
+        }
+        catch (DatumEncodingException error)
+        {
+            throw new DatumEncodingException(Explain(error.Message), error);
+        }
+        catch (ArgumentException error)
+        {
+            throw new ArgumentException(Explain(error.Message), error);
+        }
+
+        string Explain(string problem) => $"Apply cannot enqueue a job in the work queue \"{queue}\". {problem.TrimEnd('.')}. {MissingOutbox.Remedy}";
     }
 
     public bool IsValidAcknowledgement(ReadOnlySpan<byte> payload) => ForwardedRows.Decode(payload) is not null;
