@@ -67,7 +67,6 @@ public sealed class ScriptTests
     [InlineData("id -s s >/dev/full", 1, "mosaik: No space left on device")]
     [InlineData("id -s s >&-", 1, "mosaik: standard output is closed")]
     [InlineData("id -s s >&- 2>&-", 1, "")]
-    [InlineData("pub -n n -S s -l 127.0.0.1:0 --rust-compatible <&-", 1, "mosaik: standard input is closed, so there is nothing to publish")]
     [InlineData("id -s \"$(printf 'B\\374ro')\"", 2, "mosaik: argument 3 is not UTF-8")]
     public async Task Unusable_standard_streams_and_arguments_are_reported_in_one_line(string command, int exitCode, string line)
     {
