@@ -137,7 +137,7 @@ internal sealed partial class GroupOutbox : IGroupOutbox
         }
         catch (ArgumentException error)
         {
-            throw new ArgumentException(Explain(error.Message), error);
+            throw new ArgumentException(Explain(error.Message), error.ParamName, error);
         }
 
         string Explain(string problem) => $"Apply cannot enqueue a job in the work queue \"{queue}\". {problem.TrimEnd('.')}. {MissingOutbox.Remedy}";
