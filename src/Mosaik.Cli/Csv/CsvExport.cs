@@ -6,7 +6,7 @@ using Mosaik.Codecs.Json;
 
 namespace Mosaik.Cli.Csv;
 
-/// <summary>Formats the rows of a table as CSV records (docs/operations/cli.md#csv).</summary>
+/// <summary>Formats the rows of a table as CSV records (docs/reference/csv.md).</summary>
 internal sealed class CsvExport(CsvTable table, CsvOptions options)
 {
     /// <summary>The values that the file's reader may change.</summary>

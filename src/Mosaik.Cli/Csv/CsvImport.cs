@@ -10,7 +10,7 @@ using static Mosaik.Cli.Csv.CsvCells;
 
 namespace Mosaik.Cli.Csv;
 
-/// <summary>Reads a CSV file as the lines of a JSON Lines import (docs/operations/cli.md#csv).</summary>
+/// <summary>Reads a CSV file as the lines of a JSON Lines import (docs/reference/csv.md).</summary>
 internal sealed class CsvImport
 {
     private const int MaxTitleRows = 20, MaxQuotedLength = 60, MaxCells = 16_384;

@@ -5,7 +5,7 @@ using Mosaik.Cli.Collections;
 
 namespace Mosaik.Cli.Csv;
 
-/// <summary>The dialect of a CSV file (docs/operations/cli.md#csv). A null property means that the command line has not specified it.</summary>
+/// <summary>The dialect of a CSV file (docs/reference/csv.md). A null property means that the command line has not specified it.</summary>
 internal sealed record CsvOptions
 {
     private static readonly Option<bool> CsvOption = new("--csv") { Description = "Uses CSV with a header row instead of JSON Lines." };

@@ -3,7 +3,7 @@ using Mosaik.Discovery.Protocol.Readiness;
 namespace Mosaik.Discovery.Driver.Readiness;
 
 /// <summary>
-/// The components that determine a node's readiness: its open groups, collections, caches and broadcasts (docs/guides/hosting.md#health). A
+/// The components that determine a node's readiness: its open groups, collections, caches and broadcasts (docs/operations/health-checks.md). A
 /// component is registered from the time it is opened until its last handle is closed, even if it has failed. Thread-safe.
 /// </summary>
 /// <param name="seeds">Tracks whether this node has reached its seed nodes.</param>

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Readiness;
 
-/// <summary>Decides how a group affects its node's readiness check (docs/guides/hosting.md#health).</summary>
+/// <summary>Decides how a group affects its node's readiness check (docs/operations/health-checks.md).</summary>
 /// <remarks>
 /// <para>A rolling update replaces the next replica as soon as this replica is ready. The node therefore normally stays unready until it
 /// has <i>settled</i>: it has caught up and, if it must replace a missing voter, has become a voter.</para>
