@@ -61,7 +61,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         }
     }
 
-    /// <summary>Gets the number of items. It is 0 until this node has received the collection's state.</summary>
+    /// <summary>Gets the number of items. Like any local read, it throws <see cref="CollectionOfflineException"/> until the collection has been online.</summary>
     public int Count => State.Items.Count;
 
     /// <summary>Gets whether the collection has no items on this node.</summary>
