@@ -7,7 +7,7 @@ namespace Mosaik.Testing;
 
 /// <summary>
 /// Fails a unit test if a type's serialized layout has become incompatible with the layout that an earlier release recorded in a file
-/// (docs/guides/serialization.md#testing-a-change-before-you-deploy-it). A layout is the type's schema: its fields, their order and their
+/// (docs/guides/postcard.md#testing-a-change-before-you-deploy-it). A layout is the type's schema: its fields, their order and their
 /// types.
 /// </summary>
 public static class LayoutAssert

@@ -2,7 +2,7 @@ namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
 /// Checks whether the schemas (layouts) of two application releases are compatible, and describes the first conflict. The rules are in
-/// docs/guides/serialization.md#changing-a-postcard-type.
+/// docs/guides/postcard.md#changing-a-postcard-type.
 /// </summary>
 /// <remarks>
 /// <para>A layout has one node per type. The check pairs the roles, which are the named top-level types such as "key" and "value", and then
