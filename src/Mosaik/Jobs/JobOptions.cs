@@ -1,3 +1,4 @@
+using System.Collections.ObjectModel;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using Mosaik.Jobs.Protocol;
@@ -43,7 +44,7 @@ public sealed record JobOptions
     public string? Type { get; init => field = ValidateText(value, nameof(Type)); }
 
     /// <summary>Values that accompany the payload, such as a tenant: up to 64 headers with 4,096 characters in total. The default is null.</summary>
-    public IReadOnlyDictionary<string, string>? Headers { get; init => field = value is null ? null : CopyHeaders(value); }
+    public IReadOnlyDictionary<string, string>? Headers { get; init => field = value is null or ValidHeaders ? value : CopyHeaders(value); }
 
     /// <summary>Validates a delay, and returns zero for a negative delay.</summary>
     internal static TimeSpan ValidateDelay(TimeSpan delay, string name) => delay.TotalMilliseconds <= JobLimits.MaxDelayMs
@@ -54,11 +55,11 @@ public sealed record JobOptions
         ? text
         : throw new ArgumentException($"{name} must be null, or valid Unicode text with 1 to {JobLimits.MaxTextLength} characters.", name);
 
-    private static Dictionary<string, string> CopyHeaders(IReadOnlyDictionary<string, string> headers)
+    private static ValidHeaders CopyHeaders(IReadOnlyDictionary<string, string> headers)
     {
         var areValid = headers.Count <= MaxHeaders && headers.All(IsValidHeader);
         if (areValid && headers.Sum(static header => header.Key.Length + header.Value.Length) <= MaxHeaderCharacters)
-            return new(headers, StringComparer.Ordinal);
+            return new(new(headers, StringComparer.Ordinal));
         throw new ArgumentException(
             $"A job can have {MaxHeaders} headers with {MaxHeaderCharacters} characters of valid Unicode in total. "
             + "Names must not be empty, and values must not be null.",
@@ -67,4 +68,7 @@ public sealed record JobOptions
 
     private static bool IsValidHeader(KeyValuePair<string, string> header) =>
         header is { Key.Length: > 0, Value: not null } && JobText.IsValid($"{header.Key}={header.Value}", MaxHeaderCharacters + "=".Length);
+
+    /// <summary>Headers that have been checked and cannot change, so that other options can share them.</summary>
+    private sealed class ValidHeaders(Dictionary<string, string> headers) : ReadOnlyDictionary<string, string>(headers);
 }

@@ -61,7 +61,7 @@ internal readonly ref struct JobBody
         {
             if (headers is { Count: > 0 })
             {
-                foreach (var (name, value) in headers.OrderBy(static header => header.Key, StringComparer.Ordinal))
+                foreach (var (name, value) in headers.Count == 1 ? headers.AsEnumerable() : headers.OrderBy(static header => header.Key, StringComparer.Ordinal))
                 {
                     writer.WriteString(name);
                     writer.WriteString(value);
@@ -95,6 +95,18 @@ internal readonly ref struct JobBody
         while (reader.TryReadString(out var name) && reader.TryReadString(out var value))
             headers[name] = value;
         return headers;
+    }
+
+    public string? FindCustomHeader(ReadOnlySpan<byte> name)
+    {
+        var reader = new PostcardReader(_customHeaders);
+        while (reader.TryReadBytes(_customHeaders.Length, out var headerName) && reader.TryReadString(out var value))
+        {
+            if (headerName.SequenceEqual(name))
+                return value;
+        }
+
+        return null;
     }
 
     private static long Hash(ReadOnlySpan<byte> bytes, long seed) => unchecked((long)XxHash3.HashToUInt64(bytes, seed));

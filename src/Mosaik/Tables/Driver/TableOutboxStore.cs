@@ -21,6 +21,7 @@ internal sealed partial class TableOutboxStore(TableDriver driver, CollectionIns
     private static readonly CallOptions IdempotentRetry = new() { Retry = RetryPolicy.Idempotent };
 
     private readonly Lock _lock = new();
+    private readonly OutboxOrigin _origin = new();
     private OutboxForwarder? _forwarder;
 
     public string Name => $"the {instance.Definition.Type.Name} {instance.StoreId:N}";
@@ -62,7 +63,7 @@ internal sealed partial class TableOutboxStore(TableDriver driver, CollectionIns
     {
         if (queue.Driver.Context != services.Groups.Context)
             throw new ArgumentException("The work queue must have been opened on the same node as the table.", nameof(queue));
-        options = OutboxOrigin.AddHeader(options, instance.Group.Definition.IdWithoutSafety); // records which table committed the job
+        options = _origin.AddHeader(options, instance.Group.Definition.IdWithoutSafety); // records which table committed the job
         return TableOutbox.CreateWrite(
             GetAddress(queue.Driver), OutboxForwarder.CreateRandomId(queue.Driver.Context), queue.EncodeOutboxJob(value, options));
     }

@@ -30,6 +30,7 @@ internal sealed partial class GroupOutbox : IGroupOutbox
     private readonly string _queueNames;
     private readonly byte[] _queueBytes;
     private readonly OutboxForwarder _forwarder;
+    private readonly OutboxOrigin _origin = new();
     private CommandOutbox _core = new();
     private GroupDriver _group = null!; // set by Start, before the group's loop runs
     private CancellationTokenSource _historyDiscarded = new();
@@ -111,8 +112,10 @@ internal sealed partial class GroupOutbox : IGroupOutbox
         _commandTrace = null;
         lock (_lock)
             _core.EndCommand();
-        if (_core.NewRows.Count > 0 && Status.IsLeader)
-            _core.NewRows.ForEach(row => _forwarder.OnCommitted(row.Queue));
+        if (_core.NewRows.Count == 0 || !Status.IsLeader)
+            return;
+        foreach (var (queue, _) in _core.NewRows)
+            _forwarder.OnCommitted(queue);
     }
 
     public void Enqueue(string queue, object? value, object? options)
@@ -123,7 +126,7 @@ internal sealed partial class GroupOutbox : IGroupOutbox
             throw new InvalidOperationException($"The state machine has not declared the work queue \"{queue}\". List the name in WorkQueues. {MissingOutbox.Remedy}");
         try
         {
-            var jobOptions = OutboxOrigin.AddHeader((JobOptions?)options, _group.Context.Definition.IdWithoutSafety);
+            var jobOptions = _origin.AddHeader((JobOptions?)options, _group.Context.Definition.IdWithoutSafety);
             var job = target.EncodeJob!(value, jobOptions, traceParent, traceState); // Create has checked that the queue has a payload type
             _core.Add(queue, job, target.Driver.QuorumUnixTimeMs); // no other thread reads the current command's rows
         }

@@ -40,9 +40,11 @@ internal sealed partial class OutboxForwarder(IOutboxStore store, ServiceRegistr
     /// <summary>Starts forwarding to a queue after this process has committed rows for the queue.</summary>
     public void OnCommitted(string queue)
     {
+        bool isDue;
         lock (_lock)
-            _core.OnRowsCommitted(queue);
-        _signal.Set();
+            isDue = _core.OnRowsCommitted(queue);
+        if (isDue)
+            _signal.Set();
     }
 
     public async Task RunAsync(CancellationToken stopToken)

@@ -103,7 +103,8 @@ internal sealed class CommandOutbox : OutboxRows
     {
         var rows = Find(queue)?.Rows ?? [];
         var (commands, end) = GetCommands(forwardedRows);
-        var waitingRows = rows.ExceptBy(forwardedRows.Select(static row => row.Id), static row => row.Id);
+        var forwardedIds = Array.ConvertAll(forwardedRows, static row => row.Id).ToHashSet();
+        var waitingRows = rows.Where(row => !forwardedIds.Contains(row.Id));
         var rest = waitingRows.TakeWhile(row => GetIndex(row.Id) < end).Where(row => commands.Contains(GetIndex(row.Id))).Take(OutboxBatch.MaxJobs + 1).ToArray();
         return new(
             waitingRows.FirstOrDefault() is { } first ? GetIndex(first.Id) : _lastIndex + 1, Math.Max(_lastIndex, rows.IsEmpty ? 0 : GetIndex(rows[^1].Id)),
@@ -132,8 +133,9 @@ internal sealed class CommandOutbox : OutboxRows
 
     private static ulong GetIndex(UInt128 rowId) => (ulong)(rowId >> OrdinalBits) & ((1UL << IndexBits) - 1);
 
-    private static (HashSet<ulong> Indexes, ulong End) GetCommands(OutboxRow[] rows) =>
-        ([.. rows.Select(static row => GetIndex(row.Id))], rows is [.., var last] ? GetIndex(last.Id) + 1 : 0);
+    // The indexes are searched only for the rows that precede the end, of which there are usually none.
+    private static (ulong[] Indexes, ulong End) GetCommands(OutboxRow[] rows) =>
+        (Array.ConvertAll(rows, static row => GetIndex(row.Id)), rows is [.., var last] ? GetIndex(last.Id) + 1 : 0);
 }
 
 /// <summary>The rows that still wait for a queue after an acknowledgement, according to its sender.</summary>

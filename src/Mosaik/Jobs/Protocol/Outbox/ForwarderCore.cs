@@ -18,11 +18,14 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
 
     public string? PollFailureReason { get; private set; }
 
-    public void OnRowsCommitted(string queue)
+    /// <summary>Returns whether <see cref="TakeDueQueues"/> has new work. An attempt that is running continues by itself.</summary>
+    public bool OnRowsCommitted(string queue)
     {
         // After a failure only polls cause retries, so that a busy application does not search a backlog after each commit.
-        if (GetOrAdd(queue) is { FailureReason: null } destination)
-            destination.IsDue = true;
+        if (GetOrAdd(queue) is not { FailureReason: null } destination)
+            return false;
+        destination.IsDue = true;
+        return !destination.IsForwarding;
     }
 
     /// <summary>Records the result of a poll: the creation time of each queue's oldest row. Wall times are Unix milliseconds.</summary>

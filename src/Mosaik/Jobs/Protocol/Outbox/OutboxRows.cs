@@ -21,7 +21,8 @@ internal abstract class OutboxRows
     // The estimated heap size of a row's objects and its list node.
     private const int RowOverhead = 128;
 
-    private readonly SortedDictionary<string, (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)> _queues = new(StringComparer.Ordinal);
+    // A builder copies only the nodes that a reader has seen, whereas an immutable list would copy a path of its tree for each row.
+    private readonly SortedDictionary<string, (OutboxCursor Cursor, ImmutableList<OutboxRow>.Builder Rows)> _queues = new(StringComparer.Ordinal);
 
     // If an acknowledgement names unknown rows or skips a batch, the outbox or the queue was probably restored from a backup. This records
     // the cursor of the last such acknowledgement per queue. It only causes a warning, and is not replicated.
@@ -41,18 +42,19 @@ internal abstract class OutboxRows
             ? new OutboxPage(queue, cursor, selectedRows)
             : null;
 
-    public Dictionary<string, long> GetOldestJobTimes() => _queues.Where(static entry => !entry.Value.Rows.IsEmpty)
+    public Dictionary<string, long> GetOldestJobTimes() => _queues.Where(static entry => entry.Value.Rows.Count > 0)
         .ToDictionary(static entry => entry.Key, static entry => entry.Value.Rows[0].CreatedAt, StringComparer.Ordinal);
 
     public List<(string Queue, ImmutableList<OutboxRow> Rows)> GetWaitingRows() =>
-        [.. _queues.Where(static entry => !entry.Value.Rows.IsEmpty).Select(static entry => (entry.Key, entry.Value.Rows))];
+        [.. _queues.Where(static entry => entry.Value.Rows.Count > 0).Select(static entry => (entry.Key, entry.Value.Rows.ToImmutable()))];
 
     public bool WasRestoreDetected(OutboxAck ack) => _cursorsAtDetectedRestore.TryGetValue(ack.Queue, out var cursor) && cursor == ack.ExpectedCursor;
 
-    public (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)? Find(string queue) => _queues.TryGetValue(queue, out var state) ? state : null;
+    public (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)? Find(string queue) =>
+        _queues.TryGetValue(queue, out var state) ? (state.Cursor, state.Rows.ToImmutable()) : null;
 
     public OutboxPage? Read(string queue, int maxRows) =>
-        _queues.TryGetValue(queue, out var state) && !state.Rows.IsEmpty ? new(queue, state.Cursor, [.. state.Rows.Take(maxRows)]) : null;
+        _queues.TryGetValue(queue, out var state) && state.Rows.Count > 0 ? new(queue, state.Cursor, [.. state.Rows.Take(maxRows)]) : null;
 
     public List<OutboxPage> ReadAll() => [.. _queues.Select(static entry => new OutboxPage(entry.Key, entry.Value.Cursor, [.. entry.Value.Rows]))];
 
@@ -63,16 +65,25 @@ internal abstract class OutboxRows
 
         // The acknowledged rows are the oldest rows unless they have overtaken blocked rows, so the search normally ends early.
         var ids = ack.Ids.ToHashSet();
-        var deletedRows = state.Rows.Index().Where(row => ids.Contains(row.Item.Id)).Take(ids.Count).Reverse().ToList();
-        _queues[ack.Queue] = (state.Cursor with { Token = ack.Token }, deletedRows.Aggregate(state.Rows, static (rows, row) => rows.RemoveAt(row.Index)));
-        HeapBytes -= deletedRows.Sum(static row => EstimateHeapBytes(row.Item));
-        if (ack.IndicatesRestore(deletedRows.Count))
+        var deletedCount = 0;
+        for (var index = 0; deletedCount < ids.Count && index < state.Rows.Count; index++)
+        {
+            var row = state.Rows[index];
+            if (!ids.Contains(row.Id))
+                continue;
+            state.Rows.RemoveAt(index--);
+            HeapBytes -= EstimateHeapBytes(row);
+            deletedCount++;
+        }
+
+        _queues[ack.Queue] = (state.Cursor with { Token = ack.Token }, state.Rows);
+        if (ack.IndicatesRestore(deletedCount))
             _cursorsAtDetectedRestore[ack.Queue] = ack.ExpectedCursor;
     }
 
     /// <summary>Takes a snapshot without copying any rows. An outbox that has never had a job has no chunks.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Save() =>
-        _queues.ToArray().SelectMany(static entry => CreateChunks(entry.Key, entry.Value.Cursor, entry.Value.Rows));
+        _queues.Select(static entry => CreateChunks(entry.Key, entry.Value.Cursor, entry.Value.Rows.ToImmutable())).ToArray().SelectMany(static chunks => chunks);
 
     public void Load(ReadOnlySpan<byte> chunk)
     {
@@ -80,17 +91,23 @@ internal abstract class OutboxRows
         Append(page.Queue, page.Cursor, page.Rows);
     }
 
-    protected void Append(string queue, OutboxCursor initialCursor, OutboxRow[] rows)
+    protected void Append(string queue, OutboxCursor initialCursor, ReadOnlySpan<OutboxRow> rows)
     {
-        _queues[queue] = _queues.TryGetValue(queue, out var state) ? (state.Cursor, state.Rows.AddRange(rows)) : (initialCursor, [.. rows]);
-        HeapBytes += rows.Sum(EstimateHeapBytes);
+        if (!_queues.TryGetValue(queue, out var state))
+            _queues[queue] = state = (initialCursor, ImmutableList.CreateBuilder<OutboxRow>());
+        foreach (var row in rows)
+        {
+            state.Rows.Add(row);
+            HeapBytes += EstimateHeapBytes(row);
+        }
     }
 
     protected void ReplaceOldest(string queue, int count, OutboxRow[] rows)
     {
-        var (cursor, oldRows) = _queues[queue];
-        _queues[queue] = (cursor, oldRows.RemoveRange(0, count).InsertRange(0, rows));
-        HeapBytes += rows.Sum(EstimateHeapBytes) - oldRows.Take(count).Sum(EstimateHeapBytes);
+        var waitingRows = _queues[queue].Rows;
+        HeapBytes += rows.Sum(EstimateHeapBytes) - waitingRows.Take(count).Sum(EstimateHeapBytes);
+        waitingRows.RemoveRange(0, count);
+        waitingRows.InsertRange(0, rows);
     }
 
     private static long EstimateHeapBytes(OutboxRow row) => RowOverhead + row.Job.Length;
