@@ -20,6 +20,7 @@ public sealed partial class WorkQueue<T>
     /// <exception cref="GroupOfflineException">
     /// The queue had no quorum, or a member must be upgraded before the queue can use this feature.
     /// </exception>
+    /// <exception cref="TimeoutException">The call had to write to a SQL outbox, which stayed locked, as by the caller's own SQLite transaction.</exception>
     public ValueTask<JobStatus?> GetStatusAsync(string id, CancellationToken cancellationToken = default) =>
         OpenClient?.GetStatusAsync(id, cancellationToken) ?? DriverOrThrow.GetStatusAsync(id, cancellationToken);
 

@@ -1,3 +1,4 @@
+using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Protocol;
@@ -114,6 +115,58 @@ public sealed partial class WorkQueueTests
 
         Assert.Equal(1, droppedCount);
     });
+
+    [Theory, InlineData(0), InlineData(11)]
+    public void An_outbox_job_that_is_dropped_just_before_all_nodes_crash_runs_once(int minutesDown)
+    {
+        var folder = Directory.CreateTempSubdirectory();
+        _world.Run(async () =>
+        {
+            var table = await StartNodesAsync();
+            _world.Links.Default = SlowLink;
+            var name = await DropJobAsync(table);
+            _nodes.ForEach(_world.Crash);
+            await PassAsync(60 * minutesDown);
+
+            await StartNodesAsync();
+            var queues = _nodes.ConvertAll(node => node.Jobs.WorkQueue<string>(name));
+            var invoices = Collect(queues[1], new() { ConsumerGroup = "billing", Types = ["invoice"] });
+            await PassAsync(60);
+            Assert.Single(invoices);
+            foreach (var node in _nodes)
+                await node.DisposeAsync();
+        }, TimeSpan.FromMinutes(30));
+        folder.Delete(recursive: true);
+
+        async Task<Table<int, int>> StartNodesAsync()
+        {
+            _nodes.Clear();
+            for (var i = 0; i < 3; i++)
+                _nodes.Add(await _world.StartAsync("jobs", new() { Replicas = 3, DataDirectory = Path.Combine(folder.FullName, $"{i}") }));
+            return _nodes.ConvertAll(static node => node.Collections.Table<int, int>("orders"))[0];
+        }
+
+        // Varies the timing until a subscription ends in flight, and returns before the forwarder can react.
+        async Task<string> DropJobAsync(Table<int, int> table)
+        {
+            for (var i = 0; i < 30; i++)
+            {
+                var queues = _nodes.ConvertAll(node => node.Jobs.WorkQueue<string>($"jobs-{i}"));
+                await PassAsync(10);
+                var commit = table.TransactAsync(t => t.Enqueue(queues[0], "invoice", InvoiceJob));
+                await PassAsync(i / 3 * 0.03);
+                Collect(queues[i % 3], MailWorker);
+                await commit;
+                for (var step = 0; step < 200; step++, await PassAsync(0.005))
+                {
+                    if (queues.Exists(static queue => queue.Driver.Read(static replica => replica.DroppedJobs.Count > 0)))
+                        return $"jobs-{i}";
+                }
+            }
+
+            throw new InvalidOperationException("No subscription has ended in flight.");
+        }
+    }
 
     [Fact]
     public void A_job_that_ends_an_expired_subscription_is_kept() => _world.Run(async () =>

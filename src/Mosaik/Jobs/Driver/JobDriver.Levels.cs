@@ -14,7 +14,7 @@ namespace Mosaik.Jobs.Driver;
 // failed activation does not fail other calls.
 internal sealed partial class JobDriver
 {
-    private static readonly TimeSpan LevelRequestInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LevelRequestInterval = TimeSpan.FromSeconds(5), RepairPollInterval = TimeSpan.FromMilliseconds(100);
 
     // All requests of this process and the renewal of its lease wait meanwhile.
     private static readonly TimeSpan LevelFourTimeout = TimeSpan.FromSeconds(2);
@@ -35,6 +35,30 @@ internal sealed partial class JobDriver
     /// <summary>Activates the feature level at which the queue accepts cancellations from an outbox.</summary>
     public ValueTask ActivateCancellationsAsync(CancellationToken cancellationToken) =>
         Group.ActivateFeatureLevelAsync(JobLimits.CancellationLevel, cancellationToken);
+
+    /// <summary>Waits until the queue has stored the jobs of an outbox's receipt that it has dropped. Returns false if it has no room for them.</summary>
+    public async ValueTask<bool> WaitForRepairAsync(ulong receiptToken, CancellationToken cancellationToken)
+    {
+        if (!AwaitsRepair())
+            return true;
+        await Group.ActivateFeatureLevelAsync(JobLimits.UnsubscribedLevel, cancellationToken).ConfigureAwait(false);
+
+        // Concurrent repairs would enqueue a job twice, so the leader comes first, and each forwarder waits for a different time.
+        var adoptAt = Context.Now + (JobSessionCore.RepairDelay * (3 + (2 * Context.Random.NextDouble())));
+        var pause = new Signal(Context.Scheduler, Context.TimeProvider);
+        while (AwaitsRepair() && Context.Now < adoptAt)
+            await pause.WaitAsync(RepairPollInterval, cancellationToken).ConfigureAwait(false);
+        lock (SyncRoot)
+            _session.AdoptDroppedJobs(receiptToken);
+        await ActivateFeatureLevelAndCatchUpAsync(cancellationToken).ConfigureAwait(false); // a repair follows each command
+        return !AwaitsRepair();
+
+        bool AwaitsRepair()
+        {
+            lock (SyncRoot)
+                return _session.AwaitsRepair(receiptToken);
+        }
+    }
 
     /// <summary>Activates level 4 for an unsent command. The command waits, so that the jobs of this process keep their order.</summary>
     private async ValueTask<JobCommand> KeepOrRefuseUnsubscribedJobsAsync(JobCommand command)

@@ -8,6 +8,8 @@ namespace Mosaik.Jobs.Protocol;
 //
 // Every member sees the drop when it applies the command, and remembers the job until it applies a repair: a command of level 4 with that
 // job. The sender repairs before it completes its requests. If the sender has crashed, the leader repairs.
+//
+// An outbox keeps its rows until the repair. Those rows prove that even an old drop is still outstanding, so their forwarder may adopt it.
 internal sealed partial class JobSessionCore
 {
     // The queue has already accepted the jobs, so a repair has no size limit. The members recognize a repair by this value.
@@ -19,7 +21,7 @@ internal sealed partial class JobSessionCore
     // A log can have much older drops of 0.3, whose jobs an operator has enqueued again or given up.
     private const long MaxReplayedAgeMs = 10 * TimeSpan.MillisecondsPerMinute;
 
-    private static readonly TimeSpan RepairDelay = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan RepairDelay = TimeSpan.FromSeconds(5);
 
     private readonly List<DroppedJob> _droppedJobs = [];
     private long _droppedBytes;
@@ -31,11 +33,17 @@ internal sealed partial class JobSessionCore
 
     public int DroppedJobCount => _droppedJobs.Count;
 
-    private IEnumerable<DroppedJob> RecentDrops => _droppedJobs.Where(drop => drop.Time >= StartTime - MaxReplayedAgeMs);
+    private IEnumerable<DroppedJob> RecentDrops => _droppedJobs.Where(drop => drop.IsAdopted || drop.Time >= StartTime - MaxReplayedAgeMs);
 
     private TimeSpan NextRepairAt => _droppedJobs.Count > 0 && _leaderSince is not null && RecentDrops.FirstOrDefault() is { } oldest
         ? (oldest.SeenAt > _lastRepairAt ? oldest.SeenAt : _lastRepairAt) + RepairDelay
         : TimeSpan.MaxValue;
+
+    /// <summary>Whether the command that has created an outbox's receipt has dropped a job that is not repaired yet.</summary>
+    public bool AwaitsRepair(ulong receiptToken) => _droppedJobs.Exists(drop => drop.ReceiptTokens.Contains(receiptToken));
+
+    /// <summary>Makes this session repair the jobs of a receipt after its next command.</summary>
+    public void AdoptDroppedJobs(ulong receiptToken) => _droppedJobs.ForEach(drop => drop.IsAdopted |= drop.ReceiptTokens.Contains(receiptToken));
 
     /// <summary>Returns a repair if one is due. The caller sends it after the in-flight command is applied, and before <see cref="OnExecuted"/>.</summary>
     public JobCommand? TakeRepair(TimeSpan now)
@@ -43,7 +51,8 @@ internal sealed partial class JobSessionCore
         if (_droppedJobs.Count == 0 || _inFlightCommand is not { } command)
             return null;
         var bytes = 0L;
-        var drops = RecentDrops.Where(drop => drop.Command.Session == _sessionId || (_leaderSince is not null && now >= drop.SeenAt + RepairDelay))
+        var drops = RecentDrops
+            .Where(drop => drop.IsAdopted || drop.Command.Session == _sessionId || (_leaderSince is not null && now >= drop.SeenAt + RepairDelay))
             .Take(JobLimits.MaxBatchItems).TakeWhile(drop => (bytes += drop.Job.Body.Length) - drop.Job.Body.Length < RequestQueue.MaxBatchBytes).ToArray();
         if (drops is [])
             return null;
@@ -76,9 +85,11 @@ internal sealed partial class JobSessionCore
 
     private void TrackDroppedJobs(JobCommand command, TimeSpan now)
     {
+        ulong[]? receiptTokens = null;
         foreach (var (job, type) in Replica.LastDroppedJobs)
         {
-            _droppedJobs.Add(new(job, type, command.Number, Replica.Time, now));
+            receiptTokens ??= FindReceiptTokens(command);
+            _droppedJobs.Add(new(job, type, command.Number, receiptTokens, Replica.Time, now));
             _droppedBytes += job.CountBytes();
         }
 
@@ -94,6 +105,11 @@ internal sealed partial class JobSessionCore
         }
     }
 
+    private ulong[] FindReceiptTokens(JobCommand command) =>
+    [
+        .. (command.Extension?.Controls ?? []).Select(control => control.Batch is { } batch ? Replica.Receipts.Find(batch.OutboxId)?.Token : null).OfType<ulong>(),
+    ];
+
     private void ForgetDroppedJob(int position)
     {
         _droppedBytes -= _droppedJobs[position].Job.CountBytes();
@@ -106,5 +122,8 @@ internal sealed partial class JobSessionCore
         _droppedBytes = 0;
     }
 
-    private sealed record DroppedJob(StoredJob Job, string? Type, CommandNumber Command, long Time, TimeSpan SeenAt);
+    private sealed record DroppedJob(StoredJob Job, string? Type, CommandNumber Command, ulong[] ReceiptTokens, long Time, TimeSpan SeenAt)
+    {
+        public bool IsAdopted { get; set; }
+    }
 }

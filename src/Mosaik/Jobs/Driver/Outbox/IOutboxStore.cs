@@ -15,6 +15,9 @@ internal interface IOutboxStore
     /// <summary>Whether the rows count against the same memory and disk quotas as the queues.</summary>
     bool SharesQuota { get; }
 
+    /// <summary>Whether an open transaction of the application can block the store's writes.</summary>
+    bool HasLocks => false;
+
     /// <summary>How often a forwarder looks for rows that another process has left behind, and retries after a failure.</summary>
     TimeSpan PollInterval { get; }
 

@@ -8,7 +8,7 @@ using Mosaik.Quotas.Protocol;
 namespace Mosaik.Jobs.Driver.Outbox;
 
 /// <summary>Forwards, finds and cancels the rows that one outbox has for one queue address (docs/protocol/outbox.md). Thread-safe.</summary>
-internal sealed class OutboxLane(IOutboxStore store, string address, GroupsContext context)
+internal sealed partial class OutboxLane(IOutboxStore store, string address, GroupsContext context)
 {
     // An older row shows that there is a backlog, in which a cancellation may wait behind the page.
     private const long BacklogAgeMs = 5000;
@@ -48,10 +48,10 @@ internal sealed class OutboxLane(IOutboxStore store, string address, GroupsConte
             }
 
             var (rows, _) = await ScanAsync(stopToken).ConfigureAwait(false);
-            var selector = new RowSelectorCore(await ForwardCancellationsAsync(queue, rows, stopToken).ConfigureAwait(false), queue.Predict);
+            var selector = new RowSelectorCore(await ForwardCancellationsAsync(queue, rows, isJobControl: false, stopToken).ConfigureAwait(false), queue.Predict);
             while (selector.TakeBatch(GetFreeQuotaBytes(queue)) is [_, ..] ids)
             {
-                if (!await TrySendAllAsync(ids, page => SendAsync(queue, page, stopToken), stopToken).ConfigureAwait(false))
+                if (!await TrySendAllAsync(queue, ids, page => ForwardAsync(queue, page, stopToken), isJobControl: false, stopToken).ConfigureAwait(false))
                     return false;
             }
 
@@ -72,7 +72,7 @@ internal sealed class OutboxLane(IOutboxStore store, string address, GroupsConte
         var (rows, isComplete) = await ScanAsync(cancellationToken).ConfigureAwait(false);
         if (!isComplete)
             rows = await FindInAllRowsAsync(queue, id, cancellationToken).ConfigureAwait(false);
-        return await ForwardCancellationsAsync(queue, rows.FindAll(row => row.JobId == id), cancellationToken).ConfigureAwait(false);
+        return await ForwardCancellationsAsync(queue, rows.FindAll(row => row.JobId == id), isJobControl: true, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Returns the status of a row's job, or null if the row has been forwarded since it was found.</summary>
@@ -91,16 +91,15 @@ internal sealed class OutboxLane(IOutboxStore store, string address, GroupsConte
     public async ValueTask<int> CancelAsync(JobDriver queue, string id, IEnumerable<UInt128> rowIds, CancellationToken cancellationToken)
     {
         var count = 0;
-        return await TrySendAllAsync(rowIds, SendPlaceholdersAsync, cancellationToken).ConfigureAwait(false)
+        return await TrySendAllAsync(queue, rowIds, SendPlaceholdersAsync, isJobControl: true, cancellationToken).ConfigureAwait(false)
             ? count
             : throw new WorkQueueFullException(queue.Name, queue.GetStatistics());
 
-        async Task<OutboxAck?> SendPlaceholdersAsync(OutboxPage page)
+        async ValueTask SendPlaceholdersAsync(OutboxPage page)
         {
             page = page.Replace(static job => job.ToPlaceholder());
             var batch = page.CreateBatch(context.Random.NextUInt64(), wallTime: 0);
             count += await queue.ForwardAndCancelAsync(batch, page.Rows[0].DecodeJob(), id, cancellationToken).ConfigureAwait(false);
-            return await AcknowledgeAsync(queue, page, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -116,26 +115,31 @@ internal sealed class OutboxLane(IOutboxStore store, string address, GroupsConte
     }
 
     /// <summary>Forwards the cancellations among the rows together with the jobs that they cancel, and returns the other rows.</summary>
-    private async ValueTask<List<RowSummary>> ForwardCancellationsAsync(JobDriver queue, List<RowSummary> rows, CancellationToken token)
+    private async ValueTask<List<RowSummary>> ForwardCancellationsAsync(JobDriver queue, List<RowSummary> rows, bool isJobControl, CancellationToken token)
     {
         var ids = RowSelectorCore.FindCanceledRows(rows).ConvertAll(static row => row.Id);
         if (ids.Count == 0)
             return rows;
-        return await TrySendAllAsync(ids, page => SendAsync(queue, page.Replace(static job => job.ToCanceled()), token), token).ConfigureAwait(false)
+        return await TrySendAllAsync(queue, ids, page => ForwardAsync(queue, page.Replace(static job => job.ToCanceled()), token), isJobControl, token)
+            .ConfigureAwait(false)
             ? [.. rows.ExceptBy(ids, static row => row.Id)]
             : throw new InvalidOperationException($"The work queue \"{queue.Name}\" was restored while a job was being canceled. Retry the call.");
     }
 
     /// <summary>Sends rows until this or another forwarder has delivered all of them. Returns false if the queue rejects a row.</summary>
-    private async ValueTask<bool> TrySendAllAsync(IEnumerable<UInt128> rowIds, Func<OutboxPage, Task<OutboxAck?>> send, CancellationToken token)
+    private async ValueTask<bool> TrySendAllAsync(
+        JobDriver queue, IEnumerable<UInt128> rowIds, Func<OutboxPage, ValueTask> send, bool isJobControl, CancellationToken token)
     {
+        if (isJobControl && store.HasLocks)
+            return await TrySendBesideLockAsync(queue, rowIds, send, token).ConfigureAwait(false);
         foreach (var chunk in rowIds.Chunk(OutboxBatch.MaxJobs))
         {
             using var turn = await _senders.WaitAsync(token).ConfigureAwait(false);
             var ids = chunk.ToHashSet();
             while (ids.Count > 0 && await store.ReadAsync(address, ids, token).ConfigureAwait(false) is { } page)
             {
-                if (await send(page).ConfigureAwait(false) is not { } ack)
+                await send(page).ConfigureAwait(false);
+                if (await AcknowledgeAsync(queue, page, token).ConfigureAwait(false) is not { } ack)
                     return false;
                 ids.ExceptWith(ack.Ids);
             }
@@ -147,13 +151,16 @@ internal sealed class OutboxLane(IOutboxStore store, string address, GroupsConte
     /// <summary>Returns null if the queue has accepted nothing. The acknowledged batch may be that of another forwarder.</summary>
     private async Task<OutboxAck?> SendAsync(JobDriver queue, OutboxPage page, CancellationToken token)
     {
-        await queue.ForwardAsync(page.CreateBatch(context.Random.NextUInt64(), queue.QuorumUnixTimeMs), store.SharesQuota, token).ConfigureAwait(false);
+        await ForwardAsync(queue, page, token).ConfigureAwait(false);
         return await AcknowledgeAsync(queue, page, token).ConfigureAwait(false);
     }
 
+    private ValueTask ForwardAsync(JobDriver queue, OutboxPage page, CancellationToken token) =>
+        queue.ForwardAsync(page.CreateBatch(context.Random.NextUInt64(), queue.QuorumUnixTimeMs), store.SharesQuota, token);
+
     private async Task<OutboxAck?> AcknowledgeAsync(JobDriver queue, OutboxPage page, CancellationToken token)
     {
-        if (CreateAck(queue, page) is not { } ack)
+        if (CreateAck(queue, page) is not { } ack || !await queue.WaitForRepairAsync(ack.Token, token).ConfigureAwait(false))
             return null;
         var isRestoreDetected = await store.AcknowledgeAsync(ack, token).ConfigureAwait(false);
         if (isRestoreDetected) // the outbox and the queue disagree about the last batch, as after restoring one from a backup

@@ -1,0 +1,72 @@
+using Mosaik.Jobs.Protocol.Outbox;
+using Mosaik.Networking.Driver;
+using Mosaik.Waiting;
+
+namespace Mosaik.Jobs.Driver.Outbox;
+
+// Sends rows for job control, whose caller may have a transaction that blocks all writes to the outbox, as every SQLite transaction does.
+// The call must therefore not depend on its last acknowledgement, or on a forwarder that waits for the lock. The queue's receipt is
+// enough to keep the rows from being enqueued again.
+internal sealed partial class OutboxLane
+{
+    // How long job control waits for a step that only saves work.
+    private static readonly TimeSpan OptionalStepTimeout = TimeSpan.FromMilliseconds(500);
+
+    private async ValueTask<bool> TrySendBesideLockAsync(
+        JobDriver queue, IEnumerable<UInt128> rowIds, Func<OutboxPage, ValueTask> send, CancellationToken token)
+    {
+        var ids = rowIds.Except(queue.Read(static replica => replica.Receipts.ToArray()).SelectMany(static receipt => receipt.Ids)).ToList();
+        using var turn = ids.Count == 0 ? null : await TryTakeTurnAsync(token).ConfigureAwait(false);
+        while (ids.Count > 0)
+        {
+            // The first read of an address writes its cursor.
+            var chunk = ids.Take(OutboxBatch.MaxJobs).ToHashSet();
+            if (await RequireAsync(store.ReadAsync(address, chunk, token).AsTask()).ConfigureAwait(false) is not { } page)
+            {
+                ids.RemoveAll(chunk.Contains);
+                continue;
+            }
+
+            await send(page).ConfigureAwait(false);
+            if (CreateAck(queue, page) is not { } ack)
+                return false;
+            ids = [.. ids.Except(ack.Ids)];
+            var acknowledgement = AcknowledgeAsync(queue, page, token);
+            if (ids.Count == 0)
+                await WaitOrAbandonAsync(acknowledgement, OptionalStepTimeout, token).ConfigureAwait(false);
+            else if (await RequireAsync(acknowledgement).ConfigureAwait(false) is null)
+                return false;
+        }
+
+        return true;
+
+        async Task<T> RequireAsync<T>(Task<T> step) => await WaitOrAbandonAsync(step, queue.Options.WriteTimeout, token).ConfigureAwait(false)
+            ? await step.ConfigureAwait(false)
+            : throw new TimeoutException(
+                $"A job of the work queue \"{queue.Name}\" was not canceled, because the outbox of {store.Name} was locked or slow for the queue's "
+                + "WriteTimeout. Inside a transaction, call db.Cancel instead of CancelAsync, or repeat the call after the commit.");
+    }
+
+    private async ValueTask<IDisposable?> TryTakeTurnAsync(CancellationToken token)
+    {
+        using var deadline = new Deadline(context.TimeProvider, OptionalStepTimeout, "Waiting for the forwarder", cancellationToken: token);
+        try
+        {
+            return await _senders.WaitAsync(deadline.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (deadline.IsExpired)
+        {
+            return null; // the queue accepts only one of two concurrent batches
+        }
+    }
+
+    /// <summary>Returns whether a step has completed in time. SQLite ignores cancellation while it waits for a lock, so a late step continues.</summary>
+    private async ValueTask<bool> WaitOrAbandonAsync(Task step, TimeSpan timeout, CancellationToken token)
+    {
+        // The forwarder repeats a failed step, and reports its error.
+        context.Scheduler.Post(async () => await step.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing));
+        await step.WaitAsync(timeout, context.TimeProvider, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        token.ThrowIfCancellationRequested();
+        return step.IsCompleted;
+    }
+}
