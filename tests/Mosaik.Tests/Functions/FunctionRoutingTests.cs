@@ -103,6 +103,35 @@ public sealed class FunctionRoutingTests
         Assert.Equal(["b"], (await CallManyAsync(caller, 10, 0)).Distinct(StringComparer.Ordinal));
     });
 
+    [Theory, InlineData(0), InlineData(0.1), InlineData(0.2)]
+    public void A_handler_gets_no_call_after_the_first_report_of_its_closed_port(double phase) => Run(async w =>
+    {
+        w.Serve(w.A);
+        w.Serve(w.B);
+        var caller = await w.ConnectAsync(2);
+        await w.DelayAsync(5 + phase);
+        w.World.Kill(w.A);
+        var first = CallManyAsync(caller, 2, 100);
+        await w.DelayAsync(0.05);
+        Assert.Equal(["b"], (await CallManyAsync(caller, 40, 100)).Distinct(StringComparer.Ordinal));
+        await Assert.ThrowsAsync<FunctionException>(() => first);
+    });
+
+    [Fact]
+    public void A_false_report_of_a_closed_port_fails_and_repeats_no_call() => Run(async w =>
+    {
+        w.Serve(w.A, function: Sleep with { Idempotent = true });
+        var caller = await w.ConnectAsync(1, Sleep with { Idempotent = true });
+        var running = caller.CallAsync(5000);
+        w.Serve(w.B, function: Sleep with { Idempotent = true });
+        await caller.When.Available().AtLeast(2);
+        w.World.ReportClosedPort(w.Client, w.A);
+        await w.DelayAsync(0.3);
+        Assert.Contains("a", await CallManyAsync(caller, 10, 100));
+        Assert.Equal("a", await running);
+        Assert.Equal(11, w.Starts.Count);
+    });
+
     [Fact]
     public void A_call_survives_a_short_partition() => Run(async w =>
     {

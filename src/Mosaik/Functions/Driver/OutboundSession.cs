@@ -45,6 +45,7 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
             var connection = Peer == Context.LocalId
                 ? ConnectInProcess()
                 : await Context.Node.ConnectAsync(WireProtocol.SharedFunctions, peer.Address, Context.Termination).ConfigureAwait(false);
+            Context.Peers.Watch(connection)?.PortClosed += (_, _) => Context.Changed.Set();
             var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, Context.Termination).ConfigureAwait(false);
             problem = await ExchangeAsync(connection, stream).ConfigureAwait(false);
         }
@@ -137,8 +138,11 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
         if (CheckPeer(transport, now) is not { } state)
             return;
         _suspectedAt = state == PeerState.Answering ? null : _suspectedAt ?? now;
+
+        // Confirming an exit takes several ticks. Avoiding a running handler for that time is harmless, but a call to a dead one is lost.
+        var avoidsPeer = _suspectedAt is not null || Context.Peers.Watch(transport) is { IsPortReportedClosed: true };
         foreach (var route in _routes.Values)
-            route.IsSuspected = _suspectedAt is not null;
+            route.IsSuspected = avoidsPeer;
         if (_suspectedAt is null)
             return;
         foreach (var route in _routes.Values)
