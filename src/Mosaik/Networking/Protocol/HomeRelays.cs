@@ -8,6 +8,8 @@ namespace Mosaik.Networking.Protocol;
 /// relay to respond becomes the primary. Every change must propagate to peers, so selection uses hysteresis. The current relay is replaced
 /// only after two consecutive failures, or if another relay's latency is below two thirds of the current relay's latency. Latency is the
 /// median of the last three probes.</para>
+/// <para>A relay can answer probes but refuse connections. A selected relay that is unconnected after two consecutive rounds therefore
+/// gives way to the relay that has been passed over for the longest time, so that the node tries all relays in turn.</para>
 /// </remarks>
 internal sealed class HomeRelays(IEnumerable<string> urls)
 {
@@ -18,6 +20,7 @@ internal sealed class HomeRelays(IEnumerable<string> urls)
     private Relay? _primary;
     private Relay? _standby;
     private Relay? _publishedRelay;
+    private long _roundCount;
 
     /// <summary>The relays to stay connected to: the primary, then the standby, if they exist.</summary>
     public IReadOnlyList<string> SelectedUrls => [.. new[] { _primary, _standby }.OfType<Relay>().Select(static r => r.Url)];
@@ -41,6 +44,9 @@ internal sealed class HomeRelays(IEnumerable<string> urls)
     /// <summary>Re-evaluates the selection after all relays have been probed.</summary>
     public void OnRoundEnded()
     {
+        _roundCount++;
+        foreach (var relay in _relays)
+            relay.OnRoundEnded(_roundCount, isSelected: relay == _primary || relay == _standby);
         var primary = SelectRelay(_primary, excludedRelay: null);
         if (primary != _primary)
             (_primary, _standby) = (primary, _primary);
@@ -52,17 +58,18 @@ internal sealed class HomeRelays(IEnumerable<string> urls)
     {
         if (Array.Find(_relays, r => r.Url == url) is not { } relay)
             return; // a peer's relay, used only to reach that peer
-        relay.IsConnected = isConnected;
+        relay.OnConnectionChanged(isConnected);
         UpdatePublishedRelay();
     }
 
-    /// <summary>Returns the current relay, unless it has failed or another relay is much faster.</summary>
+    /// <summary>Returns the current relay, unless it has failed, refuses connections, or another relay is much faster.</summary>
     private Relay? SelectRelay(Relay? current, Relay? excludedRelay)
     {
-        var best = _relays.Where(r => r != excludedRelay && r.ConsecutiveFailures == 0 && r.Latency is not null).MinBy(static r => r.Latency);
-        if (current?.Latency is not { } latency || current.ConsecutiveFailures >= MaxFailures)
+        var best = _relays.Where(r => r != excludedRelay && r.ConsecutiveFailures == 0 && r.Latency is not null)
+            .MinBy(static r => (r.RefusedInRound, r.Latency));
+        if (current?.Latency is not { } latency || current.ConsecutiveFailures >= MaxFailures || (current.IsRefusing && best is not null))
             return best;
-        return best?.Latency is { } bestLatency && bestLatency * 3 < latency * 2 ? best : current;
+        return best is { RefusedInRound: 0, Latency: { } bestLatency } && bestLatency * 3 < latency * 2 ? best : current;
     }
 
     /// <summary>
@@ -87,15 +94,36 @@ internal sealed class HomeRelays(IEnumerable<string> urls)
         private const int MaxLatencySamples = 3;
 
         private readonly Queue<TimeSpan> _latencies = new();
+        private int _unconnectedRounds;
 
         public string Url => url;
 
-        public bool IsConnected { get; set; }
+        public bool IsConnected { get; private set; }
+
+        /// <summary>Whether the relay is selected and answers probes, but has accepted no connection.</summary>
+        public bool IsRefusing => _unconnectedRounds >= MaxFailures;
+
+        /// <summary>The last round in which the relay was refusing, or zero if it has accepted a connection since.</summary>
+        public long RefusedInRound { get; private set; }
 
         public int ConsecutiveFailures { get; private set; }
 
         /// <summary>The median latency of the recent successful probes, or null if there are none.</summary>
         public TimeSpan? Latency => _latencies.Count == 0 ? null : _latencies.Order().ElementAt((_latencies.Count - 1) / 2);
+
+        public void OnConnectionChanged(bool isConnected)
+        {
+            IsConnected = isConnected;
+            if (isConnected)
+                (_unconnectedRounds, RefusedInRound) = (0, 0);
+        }
+
+        public void OnRoundEnded(long round, bool isSelected)
+        {
+            _unconnectedRounds = isSelected && !IsConnected && ConsecutiveFailures == 0 ? _unconnectedRounds + 1 : 0;
+            if (IsRefusing)
+                RefusedInRound = round;
+        }
 
         public void OnProbed(TimeSpan? latency)
         {

@@ -39,8 +39,8 @@ public sealed class HomeRelaysTests
     public void One_slow_probe_does_not_change_the_home_relay()
     {
         Round(10, 20, 30);
-        Round(10, 20, 30);
         Connect("a", "b");
+        Round(10, 20, 30);
         Round(100, 20, 30);
         Assert.Equal("a", _homes.PublishedUrl);
         Round(100, 20, 30);
@@ -51,6 +51,7 @@ public sealed class HomeRelaysTests
     public void A_relay_is_dropped_after_two_consecutive_failures()
     {
         Round(10, 20, 30);
+        Connect("a", "b");
         Round(null, 20, 30);
         Assert.Equal(["a", "b"], _homes.SelectedUrls);
         Round(null, 20, 30);

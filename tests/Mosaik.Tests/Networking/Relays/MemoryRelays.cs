@@ -40,9 +40,16 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
         if (!_relays.TryGetValue(url, out var relay))
             _relays[url] = relay = new Relay();
         relay.Latency = TimeSpan.FromMilliseconds(milliseconds);
-        relay.IsUp = true;
+        (relay.IsUp, relay.IsRefusing) = (true, false);
         foreach (var connection in relay.Connections)
             connection.Begin();
+    }
+
+    /// <summary>Makes a relay close and refuse all connections, although it answers probes.</summary>
+    public void Refuse(string url)
+    {
+        Stop(url);
+        (_relays[url].IsUp, _relays[url].IsRefusing) = (true, true);
     }
 
     /// <summary>Crashes a relay. Datagrams in flight are lost.</summary>
@@ -87,6 +94,8 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
     {
         public bool IsUp { get; set; }
 
+        public bool IsRefusing { get; set; }
+
         public TimeSpan Latency { get; set; } = TimeSpan.FromMilliseconds(5);
 
         public long Forwarded { get; set; }
@@ -107,7 +116,7 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
 
         public void Begin() => owner.After(2 * relay.Latency, () =>
         {
-            if (_isClosed || IsConnected || !relay.IsUp)
+            if (_isClosed || IsConnected || !relay.IsUp || relay.IsRefusing)
                 return;
             IsConnected = true;
             relay.Clients.Add(id);

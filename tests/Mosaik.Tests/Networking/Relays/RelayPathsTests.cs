@@ -74,6 +74,37 @@ public sealed class RelayPathsTests
     });
 
     [Fact]
+    public void Relays_that_answer_probes_but_refuse_connections_are_replaced() => Run(async world =>
+    {
+        string[] urls = [First, Second, "http://third.example/", "http://fourth.example/", "http://fifth.example/"];
+        for (var i = 0; i < urls.Length; i++)
+            world.Relays.Start(urls[i], milliseconds: 5 << i);
+        world.Relays.Refuse(First);
+        world.Relays.Refuse(Second);
+        await using var paths = new RelayManager(OptionsOf(world.Scheduler), world.Relays, urls, NullLogger.Instance);
+        paths.Start();
+        await world.DelayAsync(10);
+        Assert.Equal(urls[2], paths.HomeUrl);
+        await world.DelayAsync(300);
+        Assert.Equal((urls[2], 0, 1), (paths.HomeUrl, world.Relays.OpenTo(First), world.Relays.OpenTo(urls[3])));
+
+        world.Relays.Refuse(urls[2]);
+        world.Relays.Refuse(urls[3]);
+        await world.DelayAsync(45);
+        Assert.Equal(urls[4], paths.HomeUrl);
+
+        // All relays refuse for a while, and then any one of them recovers.
+        foreach (var url in (string[])[First, urls[3]])
+        {
+            Array.ForEach(urls, world.Relays.Refuse);
+            await world.DelayAsync(300);
+            world.Relays.Start(url, milliseconds: 100);
+            await world.DelayAsync(240);
+            Assert.Equal(url, paths.HomeUrl);
+        }
+    });
+
+    [Fact]
     public void A_relay_only_node_detects_a_network_change()
     {
         var scheduler = new SimulationScheduler();

@@ -223,7 +223,12 @@ internal sealed class RelayManager : IAsyncDisposable
         using var deadline = new Deadline(_options.TimeProvider, ProbeTimeout, "Probing relays", cancellationToken: cancellationToken);
         await Task.WhenAll(_configuredUrls.Select(url => ProbeAsync(url, deadline.Token))).ConfigureAwait(false);
         cancellationToken.ThrowIfCancellationRequested();
-        UpdateHomeRelays(static homes => homes.OnRoundEnded());
+        UpdateHomeRelays(homes =>
+        {
+            foreach (var url in _configuredUrls) // a connection that the pool has closed may not have reported that
+                homes.OnConnectionChanged(url, _pool.Find(url)?.IsConnected ?? false);
+            homes.OnRoundEnded();
+        });
     }
 
     private async Task ProbeAsync(string url, CancellationToken cancellationToken)
