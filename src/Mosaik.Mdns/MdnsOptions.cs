@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace Mosaik.Mdns;
 
 /// <summary>The settings and callbacks that connect mDNS discovery to the local node.</summary>
@@ -12,8 +14,8 @@ internal sealed record MdnsOptions
     /// </summary>
     public required Func<string, string?> NormalizeInstance { get; init; }
 
-    /// <summary>Returns this node's announcement. Called before every response.</summary>
-    public required Func<MdnsAnnouncement> GetLocalAnnouncement { get; init; }
+    /// <summary>Returns this node's announcement for an interface with the given addresses. Called before every response.</summary>
+    public required Func<IReadOnlyCollection<IPAddress>, MdnsAnnouncement> GetLocalAnnouncement { get; init; }
 
     /// <summary>Returns whether the local node has no gossip neighbors. An isolated node sends mDNS queries more often.</summary>
     public required Func<bool> IsIsolated { get; init; }

@@ -88,7 +88,7 @@ public sealed class MdnsDriverTests
             {
                 Service = Vectors.Service,
                 NormalizeInstance = Vectors.Identify,
-                GetLocalAnnouncement = () => own,
+                GetLocalAnnouncement = _ => own,
                 IsIsolated = static () => true,
                 OnAnnouncement = (heard, _, _) => _announcements.TryPost(heard),
                 OnAvailabilityChanged = problem =>

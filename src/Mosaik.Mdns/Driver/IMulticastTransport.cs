@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace Mosaik.Mdns.Driver;
 
 /// <summary>Multicast I/O on the host's network interfaces. Tests use an in-memory implementation.</summary>
@@ -15,6 +17,9 @@ internal interface IMulticastTransport : IAsyncDisposable
     /// <exception cref="System.Net.Sockets.SocketException">No socket can be opened.</exception>
     /// <exception cref="System.Net.NetworkInformation.NetworkInformationException">The interfaces cannot be enumerated.</exception>
     IReadOnlyList<MulticastInterface> JoinGroups();
+
+    /// <summary>Returns the addresses that an interface had at the last <see cref="JoinGroups"/>.</summary>
+    IReadOnlyCollection<IPAddress> GetAddresses(int networkInterface) => [];
 
     /// <summary>Sends a message to the multicast group. Send errors are treated as packet loss.</summary>
     void Send(int networkInterface, bool overIpv6, ReadOnlySpan<byte> message);

@@ -20,7 +20,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
     private readonly Signal _wakeSignal = new(options.Scheduler, options.TimeProvider);
     private readonly Dictionary<int, MdnsCore> _coresByInterface = [];
     private readonly byte[] _query = MdnsMessage.WriteQuery(options.Service);
-    private readonly string _localInstance = options.GetLocalAnnouncement().Instance; // this node's DNS-SD instance name
+    private readonly string _localInstance = options.GetLocalAnnouncement([]).Instance; // this node's DNS-SD instance name
     private readonly long _startTimestamp = options.TimeProvider.GetTimestamp();
     private Task _loop = Task.CompletedTask;
     private TimeSpan _joinAt = TimeSpan.Zero; // when to join the multicast groups; MaxValue if no join is scheduled
@@ -170,7 +170,10 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
         {
             if (core.TakeDueMessage(Now, isIsolated) is not { } sendRequest)
                 continue;
-            if ((sendRequest.IsQuery ? _query : MdnsMessage.WriteResponse(options.Service, options.GetLocalAnnouncement())) is { } message)
+            var message = sendRequest.IsQuery
+                ? _query
+                : MdnsMessage.WriteResponse(options.Service, options.GetLocalAnnouncement(multicast.GetAddresses(networkInterface)));
+            if (message is not null)
                 multicast.Send(networkInterface, sendRequest.OverIpv6, message);
         }
     }

@@ -18,6 +18,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
 
     private readonly Lock _lock = new();
     private readonly HashSet<(int Index, bool IsIpv6)> _memberships = [];
+    private readonly Dictionary<int, IPAddress[]> _addressesByInterface = [];
     private readonly List<Task> _receiveLoops = [];
     private Socket? _ipv4Socket;
     private Socket? _ipv6Socket;
@@ -49,8 +50,16 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
             if (_ipv4Socket is null && _ipv6Socket is null)
                 throw error!; // not null: set by the failed TryOpen
             var candidates = new List<(int Index, IPAddress Address)>();
-            foreach (var nic in NetworkInterface.GetAllNetworkInterfaces().Where(IsEligible))
-                candidates.AddRange(GetAddressFamilies(nic));
+            _addressesByInterface.Clear();
+            foreach (var properties in NetworkInterface.GetAllNetworkInterfaces().Where(IsEligible).Select(static nic => nic.GetIPProperties()))
+            {
+                foreach (var candidate in GetAddressFamilies(properties))
+                {
+                    candidates.Add(candidate);
+                    _addressesByInterface[candidate.Index] = [.. properties.UnicastAddresses.Select(static u => u.Address)];
+                }
+            }
+
             _memberships.IntersectWith(candidates.Select(ToMembership)); // the OS drops the group memberships of a removed interface
             return
             [
@@ -58,6 +67,12 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
                     .Select(static joined => new MulticastInterface(joined.Key, joined.Any(static membership => !membership.IsIpv6))),
             ];
         }
+    }
+
+    public IReadOnlyCollection<IPAddress> GetAddresses(int networkInterface)
+    {
+        lock (_lock)
+            return _addressesByInterface.GetValueOrDefault(networkInterface) ?? [];
     }
 
     public void Send(int networkInterface, bool overIpv6, ReadOnlySpan<byte> message)
@@ -108,9 +123,8 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         (candidate.Index, candidate.Address.AddressFamily == AddressFamily.InterNetworkV6);
 
     /// <summary>Returns the interface's index and first address for each IP version that has a socket.</summary>
-    private IEnumerable<(int Index, IPAddress Address)> GetAddressFamilies(NetworkInterface nic)
+    private IEnumerable<(int Index, IPAddress Address)> GetAddressFamilies(IPInterfaceProperties properties)
     {
-        var properties = nic.GetIPProperties();
         var addresses = properties.UnicastAddresses.Select(static u => u.Address).ToLookup(static address => address.AddressFamily);
         if (_ipv4Socket is not null && addresses[AddressFamily.InterNetwork].FirstOrDefault() is { } ipv4)
             yield return (properties.GetIPv4Properties().Index, ipv4);

@@ -1,4 +1,7 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Net;
 using System.Net.NetworkInformation;
+using System.Reflection;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.Discovery;
@@ -7,6 +10,7 @@ using Mosaik.Groups;
 using Mosaik.Mdns;
 using Mosaik.Mdns.Driver;
 using Mosaik.Mdns.Protocol;
+using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 using Mosaik.Testing;
 using Mosaik.Tests.Groups;
@@ -35,6 +39,22 @@ public sealed class LocalNetworkSearchTests
             await world.UntilAsync(
                 () => nodes.TrueForAll(n => n.Discovery.Catalog.SignedPeersCount == count - 1), 10 * Second, "complete catalogs");
         });
+    }
+
+    [Fact]
+    public void Hosts_find_each_other_on_an_interface_whose_address_is_not_among_the_published_ones()
+    {
+        using var world = new DiscoveryWorld();
+        var lan = new MemoryLan(1);
+        world.Run(async () =>
+        {
+            Network[] nodes = [await StartHostAsync(), await StartHostAsync()];
+            Assert.All(nodes, static node => Assert.DoesNotContain(node.Local.Endpoint.LocalEndPoints[0], node.Local.Address.EndPoints));
+            await world.UntilAsync(() => nodes.All(static node => node.Discovery.Catalog.SignedPeersCount == 1), 10 * Second, "complete catalogs");
+        });
+
+        Task<Network> StartHostAsync() =>
+            StartAsync(world, lan, configure: o => o with { TransportFactory = options => CrowdedHost.Wrap(world.Transports.CreateTransport(options)) });
     }
 
     [Fact]
@@ -165,7 +185,25 @@ public sealed class LocalNetworkSearchTests
         DiscoveryWorld world, MemoryLan lan, string? network = null, Func<NetworkOptions, NetworkOptions>? configure = null) => world.StartAsync(
         configure: configure,
         network: network is { } name ? NetworkId.From(name) : default(NetworkId?),
-        more: n => new MdnsSearch(n.Local, n.Discovery.Driver, lan.Random(), NullLogger.Instance, lan.Connect()));
+        more: n => new MdnsSearch(n.Local, n.Discovery.Driver, lan.Random(), NullLogger.Instance, lan.Connect(n.Local.Endpoint.LocalEndPoints[0].Address)));
+
+    /// <summary>Gives a transport 20 addresses that no peer can reach, and that precede its real address.</summary>
+    [SuppressMessage("Performance", "CA1852", Justification = "DispatchProxy derives from the class.")]
+    internal class CrowdedHost : DispatchProxy
+    {
+        private ITransport _inner = null!; // set by Wrap
+
+        public static ITransport Wrap(ITransport inner)
+        {
+            var proxy = Create<ITransport, CrowdedHost>();
+            ((CrowdedHost)proxy)._inner = inner;
+            return proxy;
+        }
+
+        protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) => targetMethod?.Name == $"get_{nameof(ITransport.LocalAddresses)}"
+            ? Enumerable.Range(0, 20).Select(static i => IPEndPoint.Parse($"172.17.{i}.1:7001")).Concat(_inner.LocalAddresses).ToList()
+            : targetMethod?.Invoke(_inner, BindingFlags.DoNotWrapExceptions, binder: null, args, culture: null);
+    }
 
     /// <summary>Carries every message to everybody, its sender included, as a switch and loopback do.</summary>
     private sealed class MemoryLan(ulong seed)
@@ -185,14 +223,14 @@ public sealed class LocalNetworkSearchTests
             _ports.ForEach(static p => p.Change());
         }
 
-        public IMulticastTransport Connect()
+        public IMulticastTransport Connect(params IPAddress[] addresses)
         {
-            var port = new Port(this);
+            var port = new Port(this, addresses);
             _ports.Add(port);
             return port;
         }
 
-        private sealed class Port(MemoryLan lan) : IMulticastTransport
+        private sealed class Port(MemoryLan lan, IPAddress[] addresses) : IMulticastTransport
         {
             private Action<MulticastDatagram> _received = static _ => { };
             private Action _changed = static () => { };
@@ -203,6 +241,8 @@ public sealed class LocalNetworkSearchTests
 
             public IReadOnlyList<MulticastInterface> JoinGroups() =>
                 lan.IsDown ? throw new NetworkInformationException() : [new(1, HasIpv4: true)];
+
+            public IReadOnlyCollection<IPAddress> GetAddresses(int networkInterface) => addresses;
 
             public void Send(int networkInterface, bool overIpv6, ReadOnlySpan<byte> message)
             {

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Mosaik.Mdns;
@@ -98,9 +99,14 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
         return _node.GetKnownAddresses(peer);
     }
 
-    private MdnsAnnouncement CreateAnnouncement()
+    private MdnsAnnouncement CreateAnnouncement(IReadOnlyCollection<IPAddress> interfaceAddresses)
     {
+        // A host with many addresses publishes only some of them, but the peers on an interface need that interface's addresses.
+        var own = _node.Endpoint.LocalAddresses.Where(e => interfaceAddresses.Contains(e.Address)).Select(static e => new TransportAddress.Ip(e));
         var address = _node.Address;
+        if (address.EndPoints.Count() == EndpointAddress.MaxPublishedEndPoints)
+            address = EndpointAddress.CreatePublishable(_node.Id, [.. own, .. address.Addresses], keepLoopback: false);
+
         // An observer (a read-only node) omits the marker, so that peers do not contact it.
         ImmutableArray<string> txtStrings = _discovery.Options.IsObserver ? [] : [$"{NetworkTxtKey}={_networkMarkers[0]}"];
         if (address.Addresses.OfType<TransportAddress.Relay>().FirstOrDefault() is { } relay)
