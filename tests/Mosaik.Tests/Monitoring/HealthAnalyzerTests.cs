@@ -57,7 +57,7 @@ public sealed class HealthAnalyzerTests
 
     [Theory]
     [InlineData("def", "d, e and f: requests time out, so the process is paused or hung, or its host is down or unreachable. They all have the tag fra, so the connection to fra may be down.")]
-    [InlineData("Ef", "e: its port is closed, so the process has exited. f: requests time out, so the process is paused or hung, or its host is down or unreachable.")]
+    [InlineData("Ef", "e: its port is closed, so the process has exited or a firewall rejects the packets. f: requests time out, so the process is paused or hung, or its host is down or unreachable.")]
     public void The_cause_is_reported_for_each_unresponsive_node(string silent, string why) => Assert.Equal(why, HealthAnalyzer.Analyze(WithSilent(silent)).Problems[0].Cause);
 
     [Theory]

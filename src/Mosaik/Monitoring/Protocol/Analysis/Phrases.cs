@@ -55,7 +55,8 @@ internal static class Phrases
     /// <summary>Returns a clause that explains why nodes do not respond.</summary>
     public static string DescribeOutage(OutageReason reason, int nodeCount = 1) => reason switch
     {
-        OutageReason.PortClosed => Pluralize(nodeCount, "its port is closed, so the process has exited", "their ports are closed, so the processes have exited"),
+        OutageReason.PortClosed => Pluralize(nodeCount, "its port is closed, so the process has exited", "their ports are closed, so the processes have exited")
+            + " or a firewall rejects the packets",
         OutageReason.OtherIdentity => Pluralize(nodeCount, "a node with a different identity answers at its address", "nodes with different identities answer at their addresses"),
         OutageReason.OtherNetwork => Pluralize(nodeCount, "it now uses a different network name", "they now use a different network name"),
         OutageReason.Refused => Pluralize(nodeCount, "it refuses connections and may be overloaded", "they refuse connections and may be overloaded"),

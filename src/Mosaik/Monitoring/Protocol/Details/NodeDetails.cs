@@ -144,6 +144,6 @@ internal enum OutageReason : byte
     /// <summary>A different node answers at the address.</summary>
     OtherIdentity,
 
-    /// <summary>The node's port is closed, so its process has exited.</summary>
+    /// <summary>The node's port is closed, so its process has exited or a firewall rejects the packets.</summary>
     PortClosed,
 }
