@@ -24,6 +24,7 @@ internal sealed class Member : IDisposable
     private readonly List<Message> _skipped = [];
     private (Message Message, long Generation, int AttemptCount) _lastFailure;
     private TimeSpan? _stoppedAt;
+    private TimeSpan _occupiedAt;
 
     public Member(SharingWorld world, Subscription subscription, Host host, SimulationRandom random)
     {
@@ -58,6 +59,9 @@ internal sealed class Member : IDisposable
 
     /// <summary>The number of skipped messages for which the library has not called <c>OnLoss</c> yet.</summary>
     public int UnreportedSkipCount { get; private set; }
+
+    /// <summary>For how long all workers have been occupied since the world last settled.</summary>
+    public TimeSpan OccupiedTime { get; set; }
 
     /// <summary>Records that the member or its node has been asked to stop.</summary>
     public void OnStopping() => _stoppedAt ??= _world.Now;
@@ -113,6 +117,7 @@ internal sealed class Member : IDisposable
         CheckConcurrency(message);
         _running.Add(message);
         copy.RunningCount++;
+        _occupiedAt = _world.Now;
         var (startedAt, hasTimedOut) = (_world.Now, false);
         try
         {
@@ -131,6 +136,7 @@ internal sealed class Member : IDisposable
         }
         finally
         {
+            OccupiedTime += _running.Count == _concurrency ? _world.Now - _occupiedAt : TimeSpan.Zero;
             _running.Remove(message);
             copy.RunningCount--;
         }

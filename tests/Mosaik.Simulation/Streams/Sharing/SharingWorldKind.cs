@@ -4,7 +4,7 @@ namespace Mosaik.Simulation.Streams.Sharing;
 /// <remarks>
 /// <para>SS-1 to SS-7 are the guarantees in docs/guides/shared-subscriptions.md. The world is <i>calm</i> until a fault, and again once it has settled.</para>
 /// <para>SS-1: a member gets only what its filter selects, nothing is handled twice while the world is calm, and an ordinary consumer gets its own copy.
-/// SS-2: settled producers agree on a key's member, and a key moves only to a new member or from a departed one. Without a key, all members get messages.
+/// SS-2: settled producers agree on a key's member, and a key moves only to a new member or from a departed one. Without a key, all idle members get messages.
 /// SS-3: a handler starts only after its producer's earlier messages of the key, and a member respects its concurrency and runs a key once at a time.
 /// SS-4: each message of a surviving producer is finished or reported, by the time that a flush returns. A handler is canceled only after the drain timeout.
 /// SS-5: a failed member is replaced before its connections time out, and a producer holds a bounded number of messages.

@@ -5,6 +5,9 @@ namespace Mosaik.Simulation.Streams.Sharing;
 /// <summary>One shared subscription: its members, and the oracles that compare their handlers.</summary>
 internal sealed class Subscription(SharingWorld world, int index, Rule firstRule, int queueSize)
 {
+    /// <summary>A producer moves the messages that a member has not started after 1 s. Their way to the member and its lease take part of that time.</summary>
+    private static readonly TimeSpan BusyTime = TimeSpan.FromMilliseconds(850);
+
     private readonly Dictionary<(Host Host, Source Source, Rule Rule, string Key), (int Number, long Generation)> _previous = [];
     private readonly Dictionary<(Source Source, Rule Rule, string Key), Host> _latestHosts = [];
     private (Rule? Rule, HashSet<PeerId> Members, Dictionary<string, PeerId> Owners) _placement = (null, [], []);
@@ -59,6 +62,7 @@ internal sealed class Subscription(SharingWorld world, int index, Rule firstRule
         Rules.RemoveRange(0, Rules.Count - 1);
         (RecentMemberCount, VacatedAt, IsKnown) = (Members.Count, null, true);
         Departures.Clear();
+        Members.ForEach(static member => member.OccupiedTime = TimeSpan.Zero);
     }
 
     public void OnAttempt(Message message) => message.Copies[index].LastStart = ++_startCount;
@@ -85,6 +89,7 @@ internal sealed class Subscription(SharingWorld world, int index, Rule firstRule
         var rule = Rules[^1];
         HashSet<PeerId> members = [.. Members.Select(static member => member.Host.Id)];
         Dictionary<string, PeerId> owners = new(StringComparer.Ordinal);
+        var idleMembers = Members.FindAll(static member => member.OccupiedTime < BusyTime);
         foreach (var probe in probes)
         {
             if (probe.Find(message => message.Copies[index].FinishedBy.Count != 1) is { } lost)
@@ -94,7 +99,7 @@ internal sealed class Subscription(SharingWorld world, int index, Rule firstRule
             }
 
             var handled = probe.ConvertAll(message => (Key: rule.KeyOf(message.Reading), Member: message.Copies[index].FinishedBy[0]));
-            if (rule.Key is null && !probe[0].Source.SkipsLagging && Members.Except(handled.Select(static item => item.Member)).FirstOrDefault() is { } idle)
+            if (rule.Key is null && !probe[0].Source.SkipsLagging && idleMembers.Except(handled.Select(static item => item.Member)).FirstOrDefault() is { } idle)
                 world.Fail("SS-2", $"{idle} is idle, but gets nothing of a burst from {probe[0].Source}");
             foreach (var (key, member) in handled)
             {
