@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Collections.Concurrent;
+using System.Runtime.InteropServices;
 using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -81,12 +82,17 @@ internal sealed partial class ProducerDriver<T>
             return SharingCore.TakeBatch(member, output, maxBytes);
     }
 
-    /// <summary>Handles a member's acknowledgements. Returns false if the frame violates the protocol.</summary>
-    internal bool TryHandleMemberFrame(SharingCore core, SharedMember member, ReadOnlySpan<byte> frame)
+    /// <summary>Handles a member's acknowledgements. Returns false if the frame violates the protocol. <paramref name="finished"/> is an empty scratch list.</summary>
+    internal bool TryHandleMemberFrame(SharingCore core, SharedMember member, ReadOnlySpan<byte> frame, List<SharedFrame> finished)
     {
         bool isValid;
         lock (_lock)
-            isValid = core.TryHandle(member, frame, _context.Now);
+            isValid = core.TryHandle(member, frame, _context.Now, finished);
+
+        // The writers need not wait for this, and the pool's lock is taken once instead of once per message.
+        finished.RemoveAll(static message => !message.RemoveReference());
+        _context.Frames.Return(CollectionsMarshal.AsSpan(finished));
+        finished.Clear();
         OnSharingChanged();
         return isValid;
     }

@@ -3,6 +3,7 @@ using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Driver.Peers;
+using Mosaik.Networking.Frames;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
@@ -121,6 +122,7 @@ internal sealed class OutgoingMember<T>
     private async Task ReadAsync(SharingCore core)
     {
         _link.Receiver.MaxPayload = SharingWire.MaxMemberFrameBytes;
+        List<SharedFrame> finished = [];
         while (true)
         {
             // An empty frame only checks that the connection is alive.
@@ -129,7 +131,7 @@ internal sealed class OutgoingMember<T>
             {
                 _producer.OnWaitReport(core, frame.Span);
             }
-            else if (!frame.IsEmpty && !_producer.TryHandleMemberFrame(core, Member, frame.Span))
+            else if (!frame.IsEmpty && !_producer.TryHandleMemberFrame(core, Member, frame.Span, finished))
             {
                 Close(CloseCode.ProtocolViolation);
                 return;

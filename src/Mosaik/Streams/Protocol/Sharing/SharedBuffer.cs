@@ -27,14 +27,13 @@ internal sealed class SharedBuffer
             _slots.Add(entry = new SharedEntry(_slots.Count));
         frame.AddReference();
         (entry.Frame, entry.Key, entry.AcceptedAt, entry.Position, entry.DeliveryCount) = (frame, key, now, AddedCount++, 0);
-        (entry.CrashCount, entry.FailedAt, entry.IsLastChance) = (0, null, false);
-        entry.Previous = _newest;
+        (entry.Bytes, entry.Previous) = (frame.PayloadLength, _newest);
         if (_newest is null)
             Oldest = entry;
         else
             _newest.Next = entry;
         _newest = entry;
-        Bytes += frame.PayloadLength;
+        Bytes += entry.Bytes;
         return entry;
     }
 
@@ -54,9 +53,8 @@ internal sealed class SharedBuffer
         else
             entry.Next.Previous = entry.Previous;
         var frame = entry.Frame;
-        (entry.Previous, entry.Next, entry.Member, entry.UnreadableFor, entry.IsSent) = (null, null, null, null, false);
-        entry.Frame = null!; // a free slot must not keep a large message alive
-        Bytes -= frame.PayloadLength;
+        entry.Clear();
+        Bytes -= entry.Bytes;
         _free.Push(entry);
         return frame;
     }

@@ -102,13 +102,13 @@ internal sealed partial class SharingCore
             Retire();
     }
 
-    /// <summary>Records that a member has finished a message.</summary>
-    private void OnProgress(TimeSpan now)
+    /// <summary>Records that a member has finished messages, which are still in the buffer.</summary>
+    private void OnProgress(TimeSpan now, int count)
     {
         (_lastProgressAt, _isStalled, _hasProvisionalRule, _beforeMembers) = (now, false, false, default);
         if (_isSilent)
             BeginCatchingUp();
-        _catchUpLimit = Count > limits.BufferSize ? _catchUpLimit - CatchUpShare : 0;
+        _catchUpLimit = Count - count >= limits.BufferSize ? _catchUpLimit - (count * CatchUpShare) : 0;
     }
 
     private void CheckLifetime(TimeSpan now, bool isOnline, bool hasAnsweringMember)

@@ -28,7 +28,7 @@ internal sealed partial class SharingCore
 
         var fullCount = 0;
         foreach (var member in CollectionsMarshal.AsSpan(_active))
-            fullCount += IsFull(member.Count, member.Bytes, buffers: member.MayExceedBuffer ? 2 : 1) ? 1 : 0;
+            fullCount += IsFull(member) && (!member.MayExceedBuffer || IsFull(member.Count, member.Bytes, buffers: 2)) ? 1 : 0;
         return limits.SkipsLagging ? fullCount < _active.Count : fullCount == 0;
     }
 
@@ -51,7 +51,7 @@ internal sealed partial class SharingCore
         CheckInvariants();
     }
 
-    private bool IsFull(SharedMember member) => IsFull(member.Count, member.Bytes, buffers: 1);
+    private bool IsFull(SharedMember member) => member.Count >= limits.BufferSize || member.Bytes >= limits.MaxBufferedBytes;
 
     private bool IsFull(int count, long bytes, int buffers) => count / buffers >= limits.BufferSize || bytes / buffers >= limits.MaxBufferedBytes;
 
@@ -80,7 +80,7 @@ internal sealed partial class SharingCore
         {
             var member = entry.Member!; // a sent message has a member
             Assign(entry, member);
-            (member.SentCount, member.SentBytes) = (member.SentCount + 1, member.SentBytes + entry.Frame.PayloadLength);
+            (member.SentCount, member.SentBytes) = (member.SentCount + 1, member.SentBytes + entry.Bytes);
             if (Rule.HasKey)
                 GetKeyState(entry, holder: member).Count++;
         }
@@ -135,7 +135,7 @@ internal sealed partial class SharingCore
     /// <summary>Removes an acknowledged message, releases the messages that have waited for it, and returns its frame.</summary>
     private SharedFrame Finish(SharedMember member, SharedEntry entry)
     {
-        var (key, bytes) = (entry.Key, entry.Frame.PayloadLength);
+        var (key, bytes) = (entry.Key, entry.Bytes);
         (member.Count, member.Bytes) = (member.Count - 1, member.Bytes - bytes);
         (member.SentCount, member.SentBytes) = (member.SentCount - 1, member.SentBytes - bytes);
         if (Rule.HasKey)
@@ -169,7 +169,7 @@ internal sealed partial class SharingCore
     private static void Assign(SharedEntry entry, SharedMember member)
     {
         entry.Member = member;
-        (member.Count, member.Bytes) = (member.Count + 1, member.Bytes + entry.Frame.PayloadLength);
+        (member.Count, member.Bytes) = (member.Count + 1, member.Bytes + entry.Bytes);
     }
 
     private void MakeReady(SharedEntry entry)

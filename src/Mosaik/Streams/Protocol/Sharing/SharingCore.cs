@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Diagnostics;
 using Mosaik.Networking;
+using Mosaik.Networking.Frames;
 using Mosaik.Networking.Protocol;
 using Mosaik.Waiting;
 
@@ -84,7 +85,11 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
     }
 
     /// <summary>Handles a frame from a member. Returns false if it violates the protocol, in which case the driver must close the link.</summary>
-    public bool TryHandle(SharedMember member, ReadOnlySpan<byte> frame, TimeSpan now)
+    /// <param name="member">The member.</param>
+    /// <param name="frame">The frame.</param>
+    /// <param name="now">Monotonic time.</param>
+    /// <param name="finished">An empty list for the messages that the member has finished. The driver must release each of them.</param>
+    public bool TryHandle(SharedMember member, ReadOnlySpan<byte> frame, TimeSpan now, List<SharedFrame> finished)
     {
         if (!SharingWire.TryReadSlots(frame, out var kind, out var count))
             return false;
@@ -92,7 +97,7 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
             return true;
         var isValid = kind switch
         {
-            MemberFrame.Acknowledgement => TryAcknowledge(member, frame, count, now),
+            MemberFrame.Acknowledgement => TryAcknowledge(member, frame, count, now, finished),
             MemberFrame.Leaving => TryLeave(member, frame, count),
             _ => TryHandleReport(member, kind, frame, count, now),
         };
@@ -173,28 +178,29 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
             && !member.IsIsolating && (next.DeliveryCount < IsolationDeliveries || member.SentCount < member.SuspectWindow));
     }
 
-    private bool TryAcknowledge(SharedMember member, ReadOnlySpan<byte> frame, int count, TimeSpan now)
+    private bool TryAcknowledge(SharedMember member, ReadOnlySpan<byte> frame, int count, TimeSpan now, List<SharedFrame> finished)
     {
         for (var i = 0; i < count; i++)
         {
             var slot = SharingWire.GetSlot(frame, i);
             if (_buffer.FindSent(member, slot & ~SharingWire.SkippedFlag) is not { } entry)
                 return false;
-            OnProgress(now);
-            (member.FinishedCount, member.AcknowledgedAt) = (member.FinishedCount + 1, now);
+            if (i == 0)
+            {
+                OnProgress(now, count);
+                (member.FinishedCount, member.AcknowledgedAt) = (member.FinishedCount + count, now);
+            }
+
             member.OnSurvived(entry);
             var message = Finish(member, entry);
             if ((slot & SharingWire.SkippedFlag) != 0)
-            {
                 Abandon(message, entry.Position, AbandonCause.Skipped);
-            }
             else
-            {
-                (member.SucceededAt, member.RestTime) = (now, member.IsResting ? member.RestTime : TimeSpan.Zero);
-                message.Release();
-            }
+                finished.Add(message);
         }
 
+        if (finished.Count > 0)
+            (member.SucceededAt, member.RestTime) = (now, member.IsResting ? member.RestTime : TimeSpan.Zero);
         WakeIfReady(member);
         return true;
     }
