@@ -10,6 +10,7 @@ internal static class RegressionSeeds
         ("discovery", [0x496ee68, 0xe3d7a23, 0xadd994f, 0x4c4b9e, 0x4c4cf1, 0x4c4d2d]),
         ("quic", [0x8d, 0xf5e37, 0xf6589, 0xa6b3c71]),
         ("streams", [0xedf67db]),
+        ("streams/shared", [0x7b, 0x198, 0x1e6]),
         ("groups", [0x1f, 0x53, 0xf2]),
         ("disks", [0x35307]),
         ("disks/memory", [0x3c, 0x2e3]),

@@ -89,13 +89,13 @@ internal sealed partial class IncomingSubscription<T>
     }
 
     /// <summary>Receives until the link closes, and sends control messages concurrently.</summary>
-    private async ValueTask ReceiveAsync(Link link, ChannelInfo channel)
+    private async ValueTask ReceiveAsync(Link link, ChannelInfo channel, TimeSpan requestedAt)
     {
         using var receiveCancellation = new CancellationTokenSource();
         using var backpressure = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
 
         // ReceiveHooks is set only if this consumer is part of a Broadcast, which sends its own messages back to the producer.
-        var memberLink = _consumer.Options.Member?.Open(link, _sendSignal);
+        var memberLink = _consumer.Options.Member?.Open(link, _sendSignal, requestedAt);
         var backChannel = memberLink ?? _consumer.Options.ReceiveHooks?.OnConnected(link, _sendSignal);
         var controlTask = _context.Scheduler.Start(() => SendControlAsync(link, backChannel, receiveCancellation.Token));
         var closeWatcher = WatchForCloseAsync(link, channel, backpressure, receiveCancellation.Token);

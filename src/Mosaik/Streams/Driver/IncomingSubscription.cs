@@ -303,6 +303,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
                 return (SubscriptionEndReason.Unsuitable, Code: null, Healthy: false);
             }
 
+            var requestedAt = _context.Now;
             await link.SendRawAsync(PrepareHandshake(), _stop.Token).ConfigureAwait(false);
             if (await ReadStartAndFindErrorAsync(link).ConfigureAwait(false) is { } errorCode)
             {
@@ -324,7 +325,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             _consumer.SetChannelState(channel, ChannelState.Connected);
             Status = SubscriptionStatus.Connected;
             StreamsLog.ProducerConnected(_context.Logger, _consumer.Name, ProducerId);
-            await ReceiveAsync(link, channel).ConfigureAwait(false);
+            await ReceiveAsync(link, channel, requestedAt).ConfigureAwait(false);
             return (SubscriptionEndReason.Lost, CloseCode.Cancelled, IsHealthy());
         }
         catch (OperationCanceledException)

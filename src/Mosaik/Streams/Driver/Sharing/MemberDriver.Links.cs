@@ -2,6 +2,7 @@ using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Driver.Peers;
 using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
 using Mosaik.Streams.Protocol.Sharing;
 using Mosaik.Waiting;
 
@@ -35,9 +36,11 @@ internal sealed partial class MemberDriver<T>
     }
 
     /// <summary>Registers a link. <paramref name="wake"/> is set whenever the link has a frame for its producer.</summary>
-    public ProducerLink Open(Link link, Signal wake)
+    public ProducerLink Open(Link link, Signal wake, TimeSpan requestedAt)
     {
-        var opened = new ProducerLink(this, link, wake, _context.Peers.Watch(link.Connection));
+        // A connection that has already closed has no watch either, but its messages can still be read.
+        var watch = _context.Peers.Watch(link.Connection);
+        var opened = new ProducerLink(this, link, wake, watch, new MemberLease(watch is not null || link.Connection.CloseInfo is not null, requestedAt));
         lock (_lock)
             _core.Open(opened);
         wake.Set();
@@ -75,23 +78,23 @@ internal sealed partial class MemberDriver<T>
     public bool TryReceive(ProducerLink link, List<(MemberCore<T>.Item Item, MessageOutcome? Outcome)> batch)
     {
         var (isWithinWindow, hasOutcome) = (true, false);
-        bool wasTicking;
+        bool wasTicking, mustProbe;
         int workerCount;
         lock (_lock)
         {
             (wasTicking, _isTicking) = (_isTicking, true);
-            if (!wasTicking)
-                _core.Now = _context.Now;
+            _core.Now = _context.Now;
             foreach (var (item, outcome) in batch)
             {
                 isWithinWindow = isWithinWindow && _core.TryReceive(item, outcome);
                 hasOutcome |= outcome is not null;
             }
 
+            mustProbe = batch.Count > 0 && link.Lease.TryStartProbe(_core.Now, link.Transport.Sender.WrittenBytes);
             workerCount = ReserveWorkers();
         }
 
-        if (hasOutcome)
+        if (hasOutcome || mustProbe)
             link.Wake.Set();
         StartWorkers(workerCount);
         if (!wasTicking)
@@ -114,7 +117,9 @@ internal sealed partial class MemberDriver<T>
                 _core.Now = _context.Now;
                 foreach (var (link, (acknowledgedBytes, rtt, hasExited)) in links.Zip(samples))
                 {
-                    link.Lease.Update(_core.Now, link.Transport.Sender.WrittenBytes, acknowledgedBytes, rtt, hasMessages: link.UnfinishedCount > 0);
+                    link.Lease.OnAcknowledged(acknowledgedBytes, rtt);
+                    if (link.UnfinishedCount > 0)
+                        link.Lease.TryStartProbe(_core.Now, link.Transport.Sender.WrittenBytes);
                     if (hasExited)
                         link.Lease.OnProducerExited(_core.Now);
                     _core.Resume(link);
@@ -145,9 +150,12 @@ internal sealed partial class MemberDriver<T>
     }
 
     /// <summary>One connection to a producer.</summary>
-    internal sealed class ProducerLink(MemberDriver<T> member, Link link, Signal wake, IPeerWatch? watch)
-        : MemberCore<T>.Link(link.RemoteId, new MemberLease(isWatched: watch is not null, link.Rtt.GetValueOrDefault())), IBackChannel
+    internal sealed class ProducerLink(MemberDriver<T> member, Link link, Signal wake, IPeerWatch? watch, MemberLease lease)
+        : MemberCore<T>.Link(link.RemoteId, lease), IBackChannel
     {
+        private Task _answer = Task.CompletedTask;
+        private bool _hasTakenProbe;
+
         public MemberDriver<T> Member => member;
 
         public Link Transport => link;
@@ -167,10 +175,29 @@ internal sealed partial class MemberDriver<T>
 
         public byte[]? TakeMessage()
         {
+            if (_hasTakenProbe && _answer.IsCompleted) // the caller has sent the previous frame
+                _answer = member._context.Scheduler.Start(TickAfterAnswerAsync);
+            byte[]? frame;
             lock (member._lock)
-                return member._core.TakeFrame(this);
+                frame = member._core.TakeFrame(this);
+            _hasTakenProbe = frame is [];
+            return frame;
         }
 
         public void OnClosed() => member.OnLinkClosed(this);
+
+        /// <summary>Spares the first message after an idle time the wait for a regular tick. A busy link may never be fully acknowledged, and relies on those ticks.</summary>
+        private async Task TickAfterAnswerAsync()
+        {
+            try
+            {
+                await link.WaitAllAcknowledgedAsync().ConfigureAwait(false);
+                member._tick.Set();
+            }
+            catch (Exception error) when (error is OperationCanceledException or MosaikException)
+            {
+                // The link has closed, which its subscription reports.
+            }
+        }
     }
 }

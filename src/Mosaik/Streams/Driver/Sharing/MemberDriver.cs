@@ -10,7 +10,6 @@ namespace Mosaik.Streams.Driver.Sharing;
 /// <remarks>An ordinary consumer finds the producers, checks their access and reconnects. Its subscriptions pass their messages to this class.</remarks>
 internal sealed partial class MemberDriver<T> : IMemberDriver
 {
-    private const int RunsPerClockReading = 64;
     private static readonly TimeSpan DefaultDrainTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>How long a leaving member waits until its producers have read the last acknowledgements, and closed their links.</summary>
@@ -188,16 +187,13 @@ internal sealed partial class MemberDriver<T> : IMemberDriver
     {
         MemberCore<T>.Item? item = null;
         var outcome = MessageOutcome.Finished;
-        var runsUntilClock = 0;
         while (true)
         {
             Signal? wake = null;
             int workerCount;
             lock (_lock)
             {
-                // After a pause of this process, a worker can resume before the tick that would notice the expired leases.
-                if (--runsUntilClock < 0)
-                    (_core.Now, runsUntilClock) = (_context.Now, RunsPerClockReading);
+                _core.Now = _context.Now; // after a pause of this process, a worker can resume before the next tick
                 if (item is not null && _core.Finish(item, outcome))
                     wake = ((ProducerLink)item.Link).Wake;
                 item = _core.Take();
@@ -211,9 +207,7 @@ internal sealed partial class MemberDriver<T> : IMemberDriver
             if (item is null)
                 break;
             var scope = _consumer.MarkHandler();
-            var attempt = AttemptAsync(item);
-            runsUntilClock = attempt.IsCompleted ? runsUntilClock : 0;
-            outcome = await attempt.ConfigureAwait(false);
+            outcome = await AttemptAsync(item).ConfigureAwait(false);
             scope?.End();
         }
 

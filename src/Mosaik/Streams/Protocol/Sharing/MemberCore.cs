@@ -61,7 +61,7 @@ internal sealed partial class MemberCore<T>(MemberLimits limits, long firstGener
 
     public int UnfinishedCount { get; private set; }
 
-    /// <summary>The monotonic time as of the driver's latest reading, which is cheaper than a reading for each message.</summary>
+    /// <summary>The monotonic time. The driver sets it before each <see cref="Take"/>, because the process can be paused during any handler.</summary>
     public TimeSpan Now { get; set; }
 
     /// <summary>Gives all later messages a new generation. One number for all producers spares a key with several producers a change per message.</summary>
@@ -82,8 +82,6 @@ internal sealed partial class MemberCore<T>(MemberLimits limits, long firstGener
             return true;
         }
 
-        if (link.UnfinishedCount == 0)
-            link.Lease.OnFirstMessage(Now);
         (item.Generation, item.Sequence, item.IsUnreadable) = (_generation, ++_receivedCount, outcome is not null);
         Count(item, 1);
         Enqueue(item);
@@ -165,7 +163,7 @@ internal sealed partial class MemberCore<T>(MemberLimits limits, long firstGener
         var isBusy = UnfinishedCount > 0 || _receivedCount != _receivedCountAtTick || !isNodeReady;
         _receivedCountAtTick = _receivedCount;
         CheckInvariants();
-        return isBusy || _links.Exists(static link => link.Lease.IsProbing) ? dueAt : null;
+        return isBusy ? dueAt : null;
     }
 
     private static void Acknowledge(Item item, MessageOutcome outcome)

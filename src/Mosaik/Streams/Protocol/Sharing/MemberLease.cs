@@ -7,27 +7,22 @@ namespace Mosaik.Streams.Protocol.Sharing;
 /// that has acknowledged a byte has heard from the member after that byte was written, so its failure detector needs at least 2 s from then.
 /// </summary>
 /// <param name="isWatched">Whether the producer has a failure detector for the link. If not, the lease lasts as long as the link.</param>
-/// <param name="rtt">The round-trip time.</param>
-internal sealed class MemberLease(bool isWatched, TimeSpan rtt)
+/// <param name="requestedAt">When the member began to send its handshake, which the producer has answered.</param>
+/// <remarks>The arrival of a message proves nothing, because the message may have waited in the network or in a paused process for any time.</remarks>
+internal sealed class MemberLease(bool isWatched, TimeSpan requestedAt)
 {
     private static readonly TimeSpan Duration = TimeSpan.FromSeconds(1.5);
     private static readonly TimeSpan RenewalInterval = TimeSpan.FromMilliseconds(300);
 
-    /// <summary>An idle link is not probed, so its next messages may start for this long before the first answer.</summary>
-    private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(400);
-
     /// <summary>The failure detector confirms an exit this long after the expiry at most, if the exit has caused that expiry.</summary>
     private static readonly TimeSpan ExitDelay = TimeSpan.FromMilliseconds(500);
 
-    private TimeSpan _rtt = rtt;
-    private TimeSpan _expiresAt = isWatched ? TimeSpan.Zero : TimeSpan.MaxValue;
-    private TimeSpan _probedAt = -RenewalInterval;
+    private TimeSpan _expiresAt = isWatched ? requestedAt + Duration : TimeSpan.MaxValue;
+    private TimeSpan _probedAt = requestedAt;
     private long? _probeOffset; // the bytes that had been written before the unanswered probe
 
     /// <summary>Whether the producer has ended, so that no other member can get its messages.</summary>
     public bool IsPermanent { get; private set; }
-
-    public bool IsProbing => _probeOffset is not null;
 
     /// <summary>Whether the link must send an empty frame.</summary>
     public bool MustProbe { get; private set; }
@@ -36,11 +31,13 @@ internal sealed class MemberLease(bool isWatched, TimeSpan rtt)
 
     public void MakePermanent() => (IsPermanent, _expiresAt, _probeOffset) = (true, TimeSpan.MaxValue, null);
 
-    /// <summary>Records that a link without unfinished messages has received one.</summary>
-    public void OnFirstMessage(TimeSpan now)
+    /// <summary>Starts a probe if one is due, and returns whether it has. Only a link with messages needs probes.</summary>
+    public bool TryStartProbe(TimeSpan now, long writtenBytes)
     {
-        if (!IsProbing)
-            _expiresAt = TimeMath.Max(_expiresAt, now + Grace + _rtt + _rtt);
+        if (_expiresAt == TimeSpan.MaxValue || _probeOffset is not null || now - _probedAt < RenewalInterval)
+            return false;
+        (_probedAt, _probeOffset, MustProbe) = (now, writtenBytes, true);
+        return true;
     }
 
     /// <summary>Records the failure detector's verdict. A producer that exits after a long silence may have removed the member before.</summary>
@@ -50,16 +47,11 @@ internal sealed class MemberLease(bool isWatched, TimeSpan rtt)
             MakePermanent();
     }
 
-    /// <summary>Renews the lease if the probe is answered, and starts the next probe if the link has messages.</summary>
-    public void Update(TimeSpan now, long writtenBytes, long acknowledgedBytes, TimeSpan rtt, bool hasMessages)
+    /// <summary>Renews the lease if the probe is answered.</summary>
+    public void OnAcknowledged(long acknowledgedBytes, TimeSpan rtt)
     {
-        if (IsPermanent)
-            return;
-        _rtt = rtt;
         if (acknowledgedBytes > _probeOffset)
             (_expiresAt, _probeOffset) = (TimeMath.Max(_expiresAt, _probedAt + Duration + (3 * rtt)), null);
-        if (hasMessages && !IsProbing && now - _probedAt >= RenewalInterval)
-            (_probedAt, _probeOffset, MustProbe) = (now, writtenBytes, true);
     }
 
     public bool TryTakeProbe()
