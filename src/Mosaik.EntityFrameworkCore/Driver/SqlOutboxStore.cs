@@ -46,6 +46,8 @@ internal sealed partial class SqlOutboxStore(IServiceProvider provider, Type con
 
     public bool SharesQuota => false; // the rows are in the database, so they do not count against this node's quotas
 
+    public bool HasLocks => true;
+
     public TimeSpan PollInterval => TimeSpan.FromSeconds(5);
 
     /// <summary>
