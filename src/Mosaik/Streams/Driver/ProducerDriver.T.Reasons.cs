@@ -73,7 +73,8 @@ internal sealed partial class ProducerDriver<T>
         else if (refusal is var (consumer, code))
             yield return $"The producer has rejected consumer {consumer:N}: {code}.";
         else if (_context.Discovery.Catalog.PeersCount > 0)
-            yield return "Check that a consumer uses the same stream name and format, and that its access rules allow this node.";
+            yield return "Check that a consumer uses the same stream name and format, and that its access rules allow this node. "
+                + "A consumer whose message type differs names the difference in its own log.";
         if (_context.IgnoredLocalStreams.Any(consumer => Ids.Contains(consumer.Value)))
             yield return "To deliver to the consumer on this node, set IncludeOwnNode in its options.";
         foreach (var cause in _context.Discovery.Driver.GetLikelyCauses())

@@ -30,7 +30,7 @@ internal static class SharingHealth
     /// <summary>Explains what a flush waits for. A producer cannot tell a subscription that was removed on purpose from one whose members are down.</summary>
     public static string DescribeFlush(SharingCore core, string stream, bool isOnline) =>
         $"The shared subscription {core.Name} has not finished all messages of stream {stream}."
-        + (core.Members.Count > 0 ? "" : " It has no member that can take them, so start one.")
+        + (core.Members.Count > 0 ? "" : " It has no member that can take them, so start one, or look in the log of a running one for a differing message type.")
         + (core.Members.Count > 0 || !isOnline ? "" : " Otherwise, the flush throws MessagesLostException once the messages have waited for five minutes. "
             + "If the subscription was removed on purpose, catch that exception: the other consumers lose nothing, and later flushes succeed.");
 
