@@ -57,9 +57,6 @@ internal sealed class JobAttempt
     /// <summary>Whether the jobs followed no unsaved change outside a transaction, and no save has started since. Their changes are already committed.</summary>
     public bool FollowsCommit { get; set; }
 
-    /// <summary>The <see cref="ThrownExceptions"/> mark of the last job, if the jobs follow a commit.</summary>
-    public long EnqueuedAt { get; set; }
-
     /// <summary>Whether the rows are in the transaction. They stay tracked after <c>SaveChanges(acceptAllChangesOnSuccess: false)</c>.</summary>
     public bool IsWritten { get; set; }
 

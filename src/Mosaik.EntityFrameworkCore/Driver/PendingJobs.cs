@@ -65,8 +65,6 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
 
         RemoveEarlierCopy(job, transaction);
         attempt.Jobs.Add(job);
-        if (attempt.FollowsCommit)
-            attempt.EnqueuedAt = ThrownExceptions.Mark();
         if (_isRetrying) // an interceptor enqueues after this save was checked
             OnSaving();
     }
@@ -184,15 +182,14 @@ internal sealed class PendingJobs(DbContext db, ContextInternals internals, ILog
     }
 
     /// <summary>Returns whether the context loses jobs although it has no unsaved changes, so that those jobs may describe committed changes.</summary>
-    /// <remarks>The application knows that the jobs of a failed save, of a rollback to a savepoint or before an exception were not saved.</remarks>
+    /// <remarks>The application knows that the jobs of a failed save or of a rollback to a savepoint were not saved.</remarks>
     public bool OnReleased()
     {
         RemoveUntrackedJobs();
         _isReleased = true;
         if (_attempts.Where(static attempt => !attempt.IsWritten && !attempt.IsLeftOver).Sum(static attempt => attempt.Jobs.Count) is > 0 and var count)
             OutboxLog.UnsavedJobsDiscarded(logger, db.GetType().Name, count);
-        return _attempts.Exists(static attempt => attempt is { FollowsCommit: true, IsWritten: false, IsLeftOver: false }
-                && !ThrownExceptions.HasCallerThrownSince(attempt.EnqueuedAt))
+        return _attempts.Exists(static attempt => attempt.FollowsCommit && !attempt.IsWritten && !attempt.IsLeftOver)
             && _state.UnacceptedChanges.IsSupersetOf(internals.Changes);
     }
 

@@ -246,48 +246,6 @@ public sealed class OutboxTransactionTests
 
     [Theory, Slow]
     [InlineData(false), InlineData(true)]
-    public async Task Disposal_hides_no_exception_that_follows_a_job(bool isPooled)
-    {
-        await using var shop = await OutboxShop.StartAsync(isPooled: isPooled);
-        Assert.Throws<TimeoutException>(void () =>
-        {
-            using var scope = shop.CreateScope();
-            SaveAndEnqueue(scope);
-            throw new TimeoutException();
-        });
-        await Assert.ThrowsAsync<TimeoutException>(async () =>
-        {
-            await using var scope = (IAsyncDisposable)shop.CreateScope();
-            SaveAndEnqueue((IServiceScope)scope);
-            try
-            {
-                await Task.Run(static () => throw new TimeoutException());
-            }
-            finally
-            {
-                await Task.Yield(); // another thread disposes the context
-            }
-        });
-        Assert.Equal(2, shop.Log.Warnings.Count(static line => line.Contains("StoreContext was disposed with 1 unsaved jobs", StringComparison.Ordinal)));
-
-        // An exception before the job excuses nothing.
-        using var lastScope = shop.CreateScope();
-        Assert.Throws<TimeoutException>(void () => throw new TimeoutException());
-        SaveAndEnqueue(lastScope);
-        Assert.Throws<InvalidOperationException>(lastScope.Dispose);
-        Assert.Empty(await shop.DrainAsync());
-
-        void SaveAndEnqueue(IServiceScope scope)
-        {
-            var db = scope.ServiceProvider.GetRequiredService<StoreContext>();
-            db.Add(new Purchase());
-            db.SaveChanges();
-            db.Enqueue(shop.Mails, "interrupted");
-        }
-    }
-
-    [Theory, Slow]
-    [InlineData(false), InlineData(true)]
     public async Task Disposal_hides_no_exception_of_a_request_that_has_written_nothing(bool isPooled)
     {
         await using var shop = await OutboxShop.StartAsync(isPooled: isPooled);
