@@ -19,6 +19,7 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
     private readonly Lock _lock = new();
     private ITimer? _timer;
     private volatile bool _isArmed;
+    private Action? _onBlocked;
 
     // The running call. _callNumber is odd while a call runs, and the other fields are valid if it has not changed while they were read.
     private long _callNumber;
@@ -50,6 +51,13 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
 
     public void End() => Volatile.Write(ref _callNumber, (_callNumber + 1) & ~1L);
 
+    /// <summary>Invokes a callback whenever the application's state machine has run for <see cref="WarningThreshold"/>, also if it already has.</summary>
+    public void NotifyWhenBlocked(Action callback)
+    {
+        Volatile.Write(ref _onBlocked, callback);
+        NotifyIfBlocked();
+    }
+
     public void Dispose()
     {
         lock (_lock)
@@ -71,6 +79,13 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
             _timer ??= time.CreateTimer(static self => ((ApplyWatchdog)self!).OnTimer(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
             Arm(FirstThreshold);
         }
+    }
+
+    // A built-in state machine is only slow, so waiting for it is worthwhile.
+    private void NotifyIfBlocked()
+    {
+        if (!IsBuiltIn && ReadRunningCall() is (_, var call) && time.GetElapsedTime(call.StartedAt) >= WarningThreshold)
+            Volatile.Read(ref _onBlocked)?.Invoke();
     }
 
     private void Arm(TimeSpan dueTime)
@@ -120,6 +135,7 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
             GroupsLog.BuiltInApplyIsSlow(logger, group, call.CommandCount, WarningThreshold);
         else if (isBlocked)
             GroupsLog.ApplyIsBlocked(logger, group, call.Type.Name, call.CommandCount, WarningThreshold);
+        NotifyIfBlocked();
     }
 
     private readonly record struct Call(Type Type, int CommandCount, long StartedAt)

@@ -35,7 +35,7 @@ internal sealed partial class GroupDriver
     /// <param name="isGraceful">Whether to hand over the vote and leadership, and to send a leave notification.</param>
     public Task StopAsync(bool isGraceful)
     {
-        var leaveTask = _shutdown.BeginLeaving(() => LeaveAsync(isGraceful));
+        var leaveTask = _shutdown.BeginLeaving(() => LeaveUnlessBlockedAsync(isGraceful));
         _loop.Wake(); // the loop may be waiting for a hung disk
         return leaveTask;
     }
@@ -61,6 +61,23 @@ internal sealed partial class GroupDriver
             _core.CancelTransfer();
             return _core.Status.IsLeader;
         }).ConfigureAwait(false);
+    }
+
+    // Nothing can interrupt a state machine that blocks the loop. The group then finishes leaving when the state machine returns, and keeps
+    // its directory until then, but nobody waits for that.
+    private async Task LeaveUnlessBlockedAsync(bool isGraceful)
+    {
+        var blocked = new Completion(_context.Scheduler);
+        _context.ApplyWatchdog.NotifyWhenBlocked(() => blocked.TrySetResult());
+        var leaveTask = LeaveAsync(isGraceful);
+        if (await Task.WhenAny(leaveTask, blocked.WaitAsync().AsTask()).ConfigureAwait(false) == leaveTask)
+        {
+            await leaveTask.ConfigureAwait(false);
+            return;
+        }
+
+        GroupsLog.LeaveAbandoned(_context.Logger, GroupId);
+        CallQueue.Close(outcome => CreateTerminatedException(cause: null, outcome));
     }
 
     private async Task LeaveAsync(bool isGraceful)

@@ -205,6 +205,11 @@ internal static partial class GroupsLog
         + "group, because that deadlocks.", EventName = "ApplyBlocks")]
     public static partial void ApplyIsBlocked(ILogger logger, GroupId group, string command, int count, TimeSpan time);
 
+    [LoggerMessage(9435, LogLevel.Warning,
+        "Group {Group:N}: the state machine is blocked, so the disposal does not wait for the group. The group keeps its files open and its "
+        + "started calls pending until the state machine returns. Remove the blocking call from Apply or Query.")]
+    public static partial void LeaveAbandoned(ILogger logger, GroupId group);
+
     [LoggerMessage(4050, LogLevel.Warning,
         "Group {Group:N}: {Method} has been running on a {Type} for longer than the election timeout of {Timeout}. This node sends and answers "
         + "no heartbeats meanwhile, so the group can lose its leader. Split the work into shorter calls, do it outside the state machine, "
@@ -281,7 +286,8 @@ internal static partial class GroupsLog
     public static partial void StateIsNotVerified(ILogger logger, GroupId group, long bytes);
 
     [LoggerMessage(4093, LogLevel.Warning,
-        "Group {Group:N}: a query from another member has failed here, so its caller sees only a timeout. Later failures are not logged.")]
+        "Group {Group:N}: a query from another member has failed here, so that member answers it from its own state. A caller with Mosaik 0.3 or Rust "
+        + "sees a timeout instead. Later failures are not logged.")]
     public static partial void ForwardedQueryFailed(ILogger logger, GroupId group, Exception error);
 
     [LoggerMessage(9443, LogLevel.Information, "Group {Group:N}: this node has replaced its state with the state of {Source:N}, as an operator requested.")]
