@@ -34,6 +34,9 @@ internal sealed class NodeEventLog
     {
         lock (_lock)
         {
+            // This check needs the join event. Without it, the departure of a restarted peer would seem to repeat its previous departure.
+            if (!ShouldRecord(item))
+                return;
             if (item.Kind == NodeEventKind.Left && FindLastRelated(item, IsLivenessEvent) is { Kind: NodeEventKind.Joined } joinEvent
                 && item.At - joinEvent.At < MaxTransientLifetime)
             {
@@ -45,8 +48,6 @@ internal sealed class NodeEventLog
                 item = item with { Number = TransientFlag };
             }
 
-            if (!ShouldRecord(item))
-                return;
             if (_events.Count == Capacity)
                 _events.RemoveAt(_events.Count(IsRoutine) > Capacity / 2 ? _events.FindIndex(IsRoutine) : 0);
             _events.Add(item with { Sequence = ++_lastSequence });

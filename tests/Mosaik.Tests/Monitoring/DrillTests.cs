@@ -300,6 +300,15 @@ public sealed class DrillTests
         Assert.Equal(headline, HealthAnalyzer.Analyze(Shop with { Events = [.. events] }).Headline);
     }
 
+    [Theory, InlineData(true), InlineData(false)]
+    public void A_table_is_not_called_unused_while_a_refused_node_may_declare_it(bool isRefused)
+    {
+        var overview = isRefused ? Suspended("Map<String, Int64>", voters: 3) : Shop;
+        var table = new SchemaView(new SchemaObject(1, IsDeclared: false, "notes", Kind: "table", State: SchemaObject.Ready), DeclaredBy: [], UnknownMembers: []);
+        var verdict = HealthAnalyzer.Analyze(overview with { Groups = [overview.Groups[0] with { Schema = [table] }] });
+        Assert.Equal(!isRefused, verdict.Notices.Any(static notice => notice.Fix.Contains("database drop", StringComparison.Ordinal)));
+    }
+
     private static void Expect(NetworkOverview overview, Level level, string what, string why, string impact, string fix)
     {
         var verdict = HealthAnalyzer.Analyze(overview);

@@ -291,6 +291,21 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
+    /// <summary>Finds groups with data that have had no leader since all their members started. Unlike an election, that is a full outage.</summary>
+    private void FindRestartedGroups()
+    {
+        var groups = UnexplainedGroups
+            .Where(group => group.LeaderlessSince is { } since && _overview.At - since < MaxElectionTime && (group.CommitIndex > 0 || group.Voters.Count > 0)
+                && group.Members.All(member => _nodes[member.Node].Uptime - (_overview.At - since) < MaxElectionTime))
+            .ToList();
+        if (groups.Count == 0)
+            return;
+        _problems.Add(new Problem(
+            Level.Unhealthy, FormatGroupSentence(groups, "has no leader yet.", "have no leader yet."), "All members have just started.",
+            "Writes wait or fail.", "Wait a few seconds for the election.")
+        { Since = groups.Min(static group => group.LeaderlessSince), Subjects = ToSubjects(groups, Level.Unhealthy) });
+    }
+
     private void FindStuckMembers()
     {
         var stuckMembers = UnexplainedGroups.SelectMany(static group => group.Members, static (group, member) => (Group: group, Member: member))

@@ -50,6 +50,7 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
             analyzer.AddFindings(IsRootCause);
             analyzer.RunRule("bootstrap-pending", analyzer.FindPendingBootstraps);
             analyzer.RunRule("no-leader", analyzer.FindGroupsWithoutLeader);
+            analyzer.RunRule("no-leader", analyzer.FindRestartedGroups);
             analyzer.RunRule("member-lagging", analyzer.FindStuckMembers);
             analyzer.RunRule("slow-consumer", analyzer.FindSlowConsumers);
             analyzer.RunRule("messages-dropped", analyzer.FindDroppedMessages);
@@ -65,6 +66,7 @@ internal sealed partial class HealthAnalyzer(NetworkOverview overview)
             analyzer.AddRemainingFindings();
             analyzer.FindQueueProblems();
             analyzer.RunRule("schema-unused", analyzer.FindUnusedSchemaObjects);
+            analyzer.WithholdRemovalAdvice();
             analyzer.RunRule("node-unreachable", analyzer.FindUnreachableFromWatcher);
             analyzer.RunRule("node-slow", analyzer.FindSlowNodes);
         }

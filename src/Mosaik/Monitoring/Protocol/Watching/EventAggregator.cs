@@ -49,6 +49,7 @@ internal sealed class EventAggregator(PeerId localId)
 
             // Reports of one event can differ in their details. Keep the highest number, and the first OtherPeer (such as a former leader).
             var known = existingEntry.Data;
+            existingEntry.LastReportedAt = TimeMath.Max(existingEntry.LastReportedAt, time);
             existingEntry.Data = known with { Number = Math.Max(known.Number, item.Number), OtherPeer = known.OtherPeer ?? item.OtherPeer };
             return;
         }
@@ -67,8 +68,12 @@ internal sealed class EventAggregator(PeerId localId)
     public bool Mentions(PeerId peer) =>
         _entries.Exists(entry => entry.Data.Peer == peer || entry.Data.OtherPeer == peer || entry.Reporters.Contains(peer));
 
-    public TimeSpan? FindLastEventTime(NodeEventKind kind, PeerId peer, TimeSpan? before = null) =>
-        _entries.FindLast(entry => entry.Data.Kind == kind && entry.Data.Peer == peer && (before is null || entry.At < before))?.At;
+    public TimeSpan? FindLastEventTime(NodeEventKind kind, PeerId peer, TimeSpan before) =>
+        _entries.FindLast(entry => entry.Data.Kind == kind && entry.Data.Peer == peer && entry.At < before)?.At;
+
+    /// <summary>Returns when a node last left. Two departures merge if the node ran too briefly in between for its join to be reported.</summary>
+    public TimeSpan? FindLastDeparture(PeerId peer) =>
+        _entries.Where(entry => entry.Data.Kind == NodeEventKind.Left && entry.Data.Peer == peer).Max(static entry => (TimeSpan?)entry.LastReportedAt);
 
     /// <summary>
     /// Returns the formatted events, newest first. Events about the local node are omitted unless the local node is part of the overview.
@@ -137,5 +142,8 @@ internal sealed class EventAggregator(PeerId localId)
     private sealed record Entry(long SequenceNumber, TimeSpan At, List<PeerId> Reporters)
     {
         public required NodeEvent Data { get; set; }
+
+        /// <summary>The latest time that a merged report gives for the event.</summary>
+        public TimeSpan LastReportedAt { get; set; } = At;
     }
 }

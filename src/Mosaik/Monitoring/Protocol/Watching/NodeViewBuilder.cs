@@ -72,7 +72,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     /// <summary>Whether a graceful departure of the node was reported, and the watcher has received nothing from the node since.</summary>
     public bool HasLeft(ObservedNode node, EventAggregator events)
     {
-        if (events.FindLastEventTime(NodeEventKind.Left, node.Id) is not { } leftAt)
+        if (events.FindLastDeparture(node.Id) is not { } leftAt)
             return false;
         var lastSeenAt = node.PeerObservation.Reachability?.RespondedAt is { } respondedAt ? ToWallClock(respondedAt) : node.Entry.UpdatedAt;
         return lastSeenAt < ToWallClock(leftAt + TimingMargin);
