@@ -54,6 +54,19 @@ public sealed class PubSubTests
     }
 
     [Fact]
+    public async Task A_subscriber_exits_with_an_explanation_for_typed_postcard_messages()
+    {
+        await using var node = await ProtocolNode.StartAsync("e2e-typed", new NetworkOptions { BindAddresses = [new(IPAddress.Loopback, 0)] });
+        await using var producer = node.Streams.Produce("readings", new ProducerOptions<(int, double)> { Format = DatumFormat.Postcard });
+        await using var subscriber = ToolProcess.Mosaik(
+            "sub", "--network", "e2e-typed", "--stream", "readings", "--listen", "127.0.0.1:0", "--peer", node.Local.Address.ToString());
+
+        Assert.Equal(1, await subscriber.ExitAsync());
+        Assert.Contains("typed postcard messages, which this command cannot print", subscriber.Errors, StringComparison.Ordinal);
+        Assert.DoesNotContain("Restore", subscriber.Errors, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_subscriber_filters_lines_and_publishers_and_prints_statistics()
     {
         await using var subscriber = ToolProcess.Mosaik(

@@ -155,7 +155,8 @@ internal static class SubCommand
 
     private static async Task<int> SubscribeAsync<T>(CommandContext context, ConsumerOptions<T> options, Func<T, byte[]> encode, CancellationToken cancellation)
     {
-        await using var consumer = context.Network.Streams.Consume(options);
+        using var reading = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        await using var consumer = context.Network.Streams.Consume(options with { OnIncompatibleProducer = () => _ = reading.CancelAsync() });
         Func<byte[], byte[]> format = static line => line;
         if (context.IsJsonOutput)
             format = static line => Encoding.UTF8.GetBytes(FormatJson(line));
@@ -166,7 +167,7 @@ internal static class SubCommand
         await using var output = new BufferedStream(StandardOutput.Open(), 64 * 1024);
         try
         {
-            while (remainingCount > 0 && await consumer.WaitToReadAsync(cancellation).ConfigureAwait(false))
+            while (remainingCount > 0 && await consumer.WaitToReadAsync(reading.Token).ConfigureAwait(false))
             {
                 while (remainingCount > 0 && consumer.TryRead(out var message))
                 {
@@ -178,6 +179,10 @@ internal static class SubCommand
                 // Flush whenever the queue is drained, so that output is batched only under load.
                 await output.FlushAsync(cancellation).ConfigureAwait(false);
             }
+        }
+        catch (OperationCanceledException) when (reading.IsCancellationRequested && !cancellation.IsCancellationRequested)
+        {
+            throw new ToolException("the stream has typed postcard messages, which this command cannot print; produce it with DatumFormat.Json()");
         }
         finally
         {

@@ -122,6 +122,9 @@ public sealed record ConsumerOptions<T>
     /// <summary>Identifies producers that publish this stream in another format, so that the consumer can warn about them.</summary>
     internal FormatMismatch? Mismatch { get; init; }
 
+    /// <summary>Replaces the reports about a producer with an incompatible type, whose advice would be wrong for a tool.</summary>
+    internal Action? OnIncompatibleProducer { get; init; }
+
     /// <inheritdoc cref="StreamFormat{T}.OtherCodec"/>
     internal Lazy<IDatumCodec<T>?>? OtherCodec { get; init; }
 

@@ -456,6 +456,12 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             return true;
         }
 
+        if (_consumer.Options.OnIncompatibleProducer is { } report)
+        {
+            report();
+            return false;
+        }
+
         if (_logLimiter.ShouldLog(nameof(CheckLayoutCompatibility), out _))
         {
             StreamsLog.ProducerIncompatible(_context.Logger, _consumer.Name, ProducerId, conflict);
