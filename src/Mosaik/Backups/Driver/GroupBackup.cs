@@ -6,6 +6,7 @@ using Mosaik.Groups.Protocol.Bootstrap;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 
@@ -29,6 +30,7 @@ internal sealed class GroupBackup : IGroupBackup
     private readonly MissingWriteWatch? _missingWrites;
     private readonly ReplacementWatch? _replacementWatch;
     private volatile Uploader? _uploader, _previousUploader;
+    private IReadOnlyList<VoterRecord>? _voters; // at the last call of UploadIdleEntries
     private bool _hasFinalFlushStarted;
     private bool _haveStatesDiffered;
 
@@ -75,6 +77,8 @@ internal sealed class GroupBackup : IGroupBackup
     public bool IsFailing => (_uploader ?? _previousUploader)?.Error is not null || _audit?.BehindSince is not null;
 
     public bool HasHistory => History is not null;
+
+    public bool HasEarlySnapshots { get; set; }
 
     public bool MayStartEmpty => Restore.MayStartEmpty;
 
@@ -193,6 +197,8 @@ internal sealed class GroupBackup : IGroupBackup
             // SupersededIds lists the histories that this history replaces. The list changes when an operator resolves a split brain, and a
             // new uploader may then take over the discarded side's backup.
             var isStillLeader = isLeader && currentUploader.Term == raft.Term;
+            if (!isStillLeader || !ReferenceEquals(_voters, raft.VoterRecords))
+                UploadIdleEntries();
             if (isStillLeader && currentUploader.History.SupersededIds == history?.SupersededIds)
                 return;
             currentUploader.Close();
@@ -206,6 +212,7 @@ internal sealed class GroupBackup : IGroupBackup
         _previousUploader = _uploader;
         _uploader = newUploader;
         _tasks.Start(() => newUploader.Completion);
+        UploadIdleEntries();
     }
 
     public void OnUploaderExited(Uploader uploader)
@@ -247,6 +254,7 @@ internal sealed class GroupBackup : IGroupBackup
     {
         if (_audit is not { } audit || History is not { } history)
             throw new InvalidOperationException("The group has no backup to check.");
+        UploadIdleEntries();
         StartBackgroundTask(() => audit.ProveAsync(history, check));
     }
 
@@ -256,6 +264,7 @@ internal sealed class GroupBackup : IGroupBackup
         await Context.Loop.RunAsync(() =>
         {
             uploaders = [.. new[] { _previousUploader, _uploader }.OfType<Uploader>()];
+            UploadIdleEntries();
             _uploader?.Close();
             _hasFinalFlushStarted = true;
         }).ConfigureAwait(false);
@@ -303,6 +312,15 @@ internal sealed class GroupBackup : IGroupBackup
         _stopSource.Cancel();
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
         _stopSource.Dispose();
+    }
+
+    // An early snapshot may cover elections and lease renewals that the store lacks. A member that restarts from it could not continue the
+    // backup as a leader. The leader therefore uploads those entries whenever a voter or the leadership changes, and before its own snapshot.
+    private void UploadIdleEntries()
+    {
+        _voters = Raft?.VoterRecords;
+        if (HasEarlySnapshots)
+            _uploader?.UploadIdleEntries();
     }
 
     // The store may have the snapshot of a leader whose state differed, so a restore would undo the repair.

@@ -140,6 +140,13 @@ internal sealed partial class Uploader
         _wakeSignal.Set();
     }
 
+    /// <inheritdoc cref="UploadCore.UploadIdleEntries"/>
+    public void UploadIdleEntries()
+    {
+        WithLockedCore(static core => core.UploadIdleEntries());
+        _wakeSignal.Set();
+    }
+
     /// <summary>Stops capturing entries. The uploader exits when the store has all captured writes.</summary>
     public void Close()
     {
@@ -267,7 +274,7 @@ internal sealed partial class Uploader
         {
             // After Close, the loop only drains the buffer, and takes a snapshot only to cover a gap.
             var isDraining = _isClosed;
-            if (isDraining && BehindSince is null)
+            if (isDraining && WithLockedCore(static core => core is { BehindSince: null, HasWantedEntries: false }))
                 return; // the store has all captured writes
             if (_snapshot is null && WithLockedCore(core => !core.IsLinked || (!isDraining && IsSnapshotDue(core))))
                 await RunBetweenCommitsAsync(() => BeginSnapshot(epoch, backgroundTasks, stopToken), stopToken).ConfigureAwait(false);

@@ -35,7 +35,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     private LogBatch? _inFlightBatch;
     private TimeSpan? _lastUploadAt;
     private ulong _resumedSnapshotIndex; // the snapshot that was already in the store
-    private ulong _lastBegunSnapshotIndex;
+    private ulong _lastBegunSnapshotIndex, _lastWantedIndex;
     private ulong _lastBufferedIndex = commitIndex;
     private long _lastCommitUnixMs = startUnixTimeMs;
     private long _logReplayCostBytes, _snapshotBytes;
@@ -69,6 +69,9 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     /// <summary>The entries after the end of the backup, if there are some and none of them is a write.</summary>
     public (ulong First, ulong Last)? IdleRange => BehindSince is null && _lastBufferedIndex > RestorableIndex ? (RestorableIndex + 1, _lastBufferedIndex) : null;
 
+    /// <summary>Whether the buffer has entries for which <see cref="UploadIdleEntries"/> has asked.</summary>
+    public bool HasWantedEntries => _batches is [var batch, ..] && batch.FirstIndex <= _lastWantedIndex;
+
     /// <summary>
     /// When the next log object is due. A batch with only keep-alives is not worth uploading until it fills half of the group's reserved memory,
     /// or a snapshot follows it, before which the missing batch would look like a gap.
@@ -78,6 +81,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         { Count: > 1 } => TimeSpan.Zero, // the first batch is complete, so it is due now
         [var batch] when batch.Body.Length >= limits.ReservedBytesPerGroup / 2 => (_lastUploadAt + MinInterval) ?? TimeSpan.Zero,
         [var batch] when batch.FirstWriteAt is not null || batch.FirstIndex <= _lastBegunSnapshotIndex => (_lastUploadAt + Interval) ?? TimeSpan.Zero,
+        _ when HasWantedEntries => (_lastUploadAt + Interval) ?? TimeSpan.Zero,
         _ => TimeSpan.MaxValue,
     };
 
@@ -203,6 +207,9 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
 
     /// <summary>Makes the buffered writes due without waiting for <see cref="Interval"/>.</summary>
     public void SkipInterval() => _lastUploadAt = null;
+
+    /// <summary>Makes the entries that are committed so far due like writes, even if none of them is a write.</summary>
+    public void UploadIdleEntries() => _lastWantedIndex = _lastBufferedIndex;
 
     public void EndUpload()
     {

@@ -45,6 +45,7 @@ internal sealed partial class GroupDriver
     private void UpdateFinalSnapshot()
     {
         _needsFinalSnapshot = Journal is { ShouldDelayStop: true };
+        BackupPort?.HasEarlySnapshots = IsBuiltInMachine && Journal is { IsLargeAndDurable: true };
 
         // A leader that could be replaced does not wait. Its transfer has failed, and the others elect a successor only when it has left.
         if (_finalSnapshotEnd is { } end && (!_needsFinalSnapshot || _core.HasSuccessor))

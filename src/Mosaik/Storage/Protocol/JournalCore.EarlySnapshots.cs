@@ -37,7 +37,7 @@ internal sealed partial class JournalCore
             || (!_hasStartedFinalSnapshot && CanSaveSnapshot && WouldStartSlowly(StoppingDivisor)));
 
     // A member without a quorum keeps its log, because it needs the entries to merge its writes after a partition.
-    private bool IsLargeAndDurable => _isSynchronous && _snapshotStore is not null && _usage.SnapshotBytes >= _limits.SnapshotAfterBytes;
+    public bool IsLargeAndDurable => _isSynchronous && _snapshotStore is not null && _usage.SnapshotBytes >= _limits.SnapshotAfterBytes;
 
     private bool IsEarlySnapshotDue => _isStopping
         ? !_hasStartedFinalSnapshot && WouldStartSlowly(StoppingDivisor)

@@ -144,6 +144,34 @@ public sealed class EarlySnapshotTests : IDisposable
         }
     });
 
+    [Theory]
+    [InlineData(1, false), InlineData(3, false), InlineData(3, true)]
+    public void A_leader_that_has_restarted_from_an_early_snapshot_continues_the_backup(int replicas, bool isRolling) => Run(async () =>
+    {
+        UseBackup();
+        await FillAsync(replicas);
+
+        // This restart adds an election to the log, which an idle leader has no reason to upload.
+        var (first, snapshot) = (Leader, Leader.NewestSnapshot);
+        first.Node.SetHostTimeout(TimeSpan.FromSeconds(2), mayBorrow: true);
+        await first.Node.DisposeAsync();
+        await RestartAsync(first);
+        Assert.Equal(snapshot, first.NewestSnapshot);
+        var uploadedSnapshots = ListUploadedSnapshots();
+
+        foreach (var batch in _replicas.OrderBy(static replica => replica.IsLeader).Chunk(isRolling ? 1 : replicas).ToList())
+        {
+            await Task.WhenAll(batch.Select(static replica => replica.Node.DisposeAsync().AsTask()));
+            await RestartAsync(batch);
+        }
+
+        await DelayAsync(10);
+        Assert.NotEqual(snapshot, first.NewestSnapshot);
+        Assert.Equal(uploadedSnapshots, ListUploadedSnapshots());
+
+        List<string> ListUploadedSnapshots() => [.. Directory.EnumerateFiles(Store, "state-*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)];
+    });
+
     [Fact]
     public void A_follower_keeps_its_log_in_an_outage_of_the_store_that_it_has_not_noticed() => Run(async () =>
     {

@@ -20,6 +20,9 @@ internal interface IGroupBackup : IAsyncDisposable
     /// <summary>Whether the log is backed up, so that this member would have to continue that backup as a leader.</summary>
     bool HasHistory { get; }
 
+    /// <summary>Whether the members may restart from early snapshots, and then lack the entries before them.</summary>
+    bool HasEarlySnapshots { get; set; }
+
     /// <summary>Whether the latest lookup has found that the group may start empty.</summary>
     bool MayStartEmpty { get; }
 

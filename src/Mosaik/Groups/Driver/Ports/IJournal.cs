@@ -25,6 +25,9 @@ internal interface IJournal
 
     bool IsSavingSnapshot { get; }
 
+    /// <summary>Whether the group has a quorum, and a state that is large enough for early snapshots.</summary>
+    bool IsLargeAndDurable { get; }
+
     /// <summary>Whether a graceful stop should wait for a snapshot, which shortens the next start.</summary>
     bool ShouldDelayStop { get; }
 
