@@ -1,4 +1,5 @@
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Postcard.Layouts;
@@ -97,7 +98,9 @@ public partial class Group<TCommand, TQuery, TResult>
         }
 
         var upgradeDetail = blocker?.Reason ?? $"the leader has not activated feature level {level}; it may be connected to an older member";
-        var (reason, detail) = IsOnline ? (OfflineReason.UpgradePending, upgradeDetail) : (OfflineReason.NoLeader, MissingVoters);
+        var (reason, detail) = IsOnline
+            ? (OfflineReason.UpgradePending, upgradeDetail)
+            : (UnavailabilityText.GetRootReason(OfflineReason.NoLeader, Status.Core), MissingVoters);
         if (Status.Core.ActiveLevel < level) // the level may have become active since the last wait
             throw new GroupOfflineException<TCommand>(Id, [], OfflineOutcome.NotSubmitted, reason, assigned: null, detail);
     }

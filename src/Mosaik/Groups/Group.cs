@@ -111,6 +111,10 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// </summary>
     public CancellationToken LeadershipToken => _driver.LeadershipToken;
 
+    /// <summary>The reason to report for a strong query that was not answered.</summary>
+    internal OfflineReason QueryFailureReason =>
+        UnavailabilityText.GetRootReason(Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout, Status.Core);
+
     /// <inheritdoc cref="GroupShutdown.Failure"/>
     internal Exception? Failure => _driver.Failure;
 
@@ -270,7 +274,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// </summary>
     /// <remarks>
     /// In-flight calls complete first. If this node is a voter, it then waits for a non-voting member to replace it, for at most half of
-    /// <see cref="NetworkOptions.ShutdownTimeout"/>.
+    /// <see cref="NetworkOptions.ShutdownTimeout"/>. The method does not wait for a state machine that has been blocked for 5 s.
     /// </remarks>
     /// <returns>A task that completes when the handle is closed and, for the last handle, the group is left.</returns>
     public async ValueTask DisposeAsync()
@@ -388,7 +392,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         var upgradeDetail = reason == OfflineReason.UpgradePending ? GetUpgradePendingError(commands)?.Detail : null; // a retry was held back
         if (reason == OfflineReason.UpgradePending && Status.Core.ActiveLevel < _instance.Machine.Outbox?.Level)
             upgradeDetail ??= "the state machine enqueues jobs, so the release of every member must implement IJobPublisher with the same WorkQueues";
-        return new(Id, commands, outcome, reason, result.AssignedRange, upgradeDetail ?? MissingVoters);
+        return new(Id, commands, outcome, UnavailabilityText.GetRootReason(reason, Status.Core), result.AssignedRange, upgradeDetail ?? MissingVoters);
     }
 
     private ValueTask<QueryResultAt<TResult>> QueryLeaderAsync(TQuery query, RetrySettings? retry, CancellationToken cancellationToken)
@@ -412,10 +416,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
             throw conflict; // a leader with incompatible types took over during the call
         if (response.Outcome == QueryOutcome.Failed)
             throw response.Error ?? new InvalidOperationException("The query failed.");
-        if (response.Outcome != QueryOutcome.Answered)
-            throw new GroupQueryOfflineException<TQuery>(
-                Id, query, Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout, MissingVoters);
-        if (call.PartUnknownToLeader is { } part)
+        if (response.Outcome is not (QueryOutcome.Answered or QueryOutcome.Declined))
+            throw new GroupQueryOfflineException<TQuery>(Id, query, QueryFailureReason, MissingVoters);
+        if ((call.PartUnknownToLeader ?? (response.Outcome == QueryOutcome.Declined ? "how to answer it" : null)) is { } part)
             return await QueryAfterBarrierAsync(query, response.Position, part, timeout, cancellationToken).ConfigureAwait(false);
         return _instance.Machine.ResultCodec.TryDecode(response.Result.Span, out var result)
             ? new QueryResultAt<TResult>(result, response.Position)

@@ -61,6 +61,7 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
             OfflineReason.NoLeader or OfflineReason.Candidate or OfflineReason.Unauthorized or OfflineReason.TooLarge
                 or OfflineReason.Diverged => OfflineOutcome.NotSubmitted,
             OfflineReason.Overwritten when error.Outcome == OfflineOutcome.Lost => OfflineOutcome.Lost,
+            OfflineReason.DiskUnavailable when error.Outcome == OfflineOutcome.NotSubmitted => OfflineOutcome.NotSubmitted,
             _ => OfflineOutcome.Unknown,
         };
         if (error.Outcome != expected || !error.Commands.SequenceEqual(submission.Notes))

@@ -10,6 +10,9 @@ namespace Mosaik.Tests.Groups;
 /// <summary>A follower's release has a property in its queries that the leader's release lacks.</summary>
 public sealed class ChangedQueryTests : IDisposable
 {
+    // Only the new release can answer for the first account, and no release can for the second.
+    private const string NewAccount = "new", UnknownAccount = "unknown";
+
     private readonly GroupWorld _world = new();
 
     private interface IBalance
@@ -31,6 +34,19 @@ public sealed class ChangedQueryTests : IDisposable
 
         Assert.Equal("5 USD from the new release", (await updated.QueryAsync(new("ann", "USD"), Consistency.Strong, new CallOptions())).Result);
         Assert.Equal("5 EUR from the old release", (await updated.QueryAsync(new("ann"), Consistency.Strong)).Result);
+    });
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void The_follower_answers_a_query_that_fails_on_the_leader(bool hasQuorum) => _world.Run(async () =>
+    {
+        var (leader, updated, _) = await StartAsync(isJson: true, hasQuorum);
+        for (var i = 1; i <= 5; i++)
+        {
+            await leader.ExecuteAsync(1);
+            Assert.Equal($"{i} EUR from the new release", (await updated.QueryAsync(new(NewAccount), Consistency.Strong)).Result);
+        }
+
+        await Assert.ThrowsAsync<KeyNotFoundException>(() => updated.QueryAsync(new(UnknownAccount), Consistency.Strong).AsTask());
     });
 
     // Mosaik 0.3 announces no layout at all for such a group. A custom codec for the leader's queries has the same effect.
@@ -142,6 +158,8 @@ public sealed class ChangedQueryTests : IDisposable
 
         public void Apply(int command, in ApplyContext context) => _amount += command;
 
-        public string Query(TQuery query) => $"{_amount} {(query.IsInDollars() ? "USD" : "EUR")} from the {(query is OldBalance ? "old" : "new")} release";
+        public string Query(TQuery query) => query is OldBalance(NewAccount or UnknownAccount) or NewBalance(UnknownAccount, _)
+            ? throw new KeyNotFoundException("There is no such account.")
+            : $"{_amount} {(query.IsInDollars() ? "USD" : "EUR")} from the {(query is OldBalance ? "old" : "new")} release";
     }
 }

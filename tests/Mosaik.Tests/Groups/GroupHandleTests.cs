@@ -136,7 +136,7 @@ public sealed class GroupHandleTests : IDisposable
         await Assert.ThrowsAsync<NotSupportedException>(async () => await leader.QueryAsync(default));
         await Assert.ThrowsAsync<NotSupportedException>(async () => await leader.QueryAsync(default, Consistency.Strong));
         await Assert.ThrowsAsync<NotSupportedException>(async () => await follower.QueryAsync(default));
-        await Assert.ThrowsAsync<GroupQueryOfflineException<Unit>>(async () => await follower.QueryAsync(default, Consistency.Strong));
+        await Assert.ThrowsAsync<NotSupportedException>(async () => await follower.QueryAsync(default, Consistency.Strong));
         Assert.Equal(GroupState.Running, leader.State);
     });
 

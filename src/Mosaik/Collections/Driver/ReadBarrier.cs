@@ -75,9 +75,8 @@ internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsCon
         catch (Exception error) when (error is GroupQueryOfflineException<Unit> || (error is OperationCanceledException && deadline.IsExpired))
         {
             instance.ThrowIfFailed();
-            var reason = (error as GroupQueryOfflineException<Unit>)?.Reason;
-            reason ??= group.Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout;
-            throw new CollectionOfflineException<Unit>(instance.StoreId, default, reason.Value, group.MissingVoters, error);
+            var reason = (error as GroupQueryOfflineException<Unit>)?.Reason ?? group.QueryFailureReason;
+            throw new CollectionOfflineException<Unit>(instance.StoreId, default, reason, group.MissingVoters, error);
         }
         catch (Exception error) when (error is MosaikException or ObjectDisposedException)
         {

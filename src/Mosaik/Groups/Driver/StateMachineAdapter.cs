@@ -366,10 +366,11 @@ internal partial class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMac
         }
     }
 
-    public void OnForwardedQueryFailed(Exception error)
+    public bool TryDeclineQuery(Exception? error)
     {
-        if (_context is { } context && !Interlocked.Exchange(ref _hasReportedQuery, value: true))
+        if (error is not null && _context is { } context && !Interlocked.Exchange(ref _hasReportedQuery, value: true))
             GroupsLog.ForwardedQueryFailed(context.Logger, context.GroupId, error);
+        return true;
     }
 
     [SuppressMessage("Design", "CA1031", Justification = "user code; an exception counts as a rejection")]

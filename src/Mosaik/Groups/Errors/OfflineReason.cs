@@ -55,4 +55,7 @@ public enum OfflineReason
     /// The collection is still being migrated from an earlier collection, or is read-only because it is the source of a migration.
     /// </summary>
     MigrationPending,
+
+    /// <summary>This node's disk is full or does not respond. The node rejoins the group by itself when the disk works again.</summary>
+    DiskUnavailable,
 }

@@ -32,7 +32,10 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
     private static readonly GroupSuspension HungDiskOutage = new(
-        SuspensionKind.Rejoining, "a flush to its disk has been pending for a minute, and it rejoins when the flush completes");
+        SuspensionKind.Rejoining, "a flush to its disk has been pending for a minute, and it rejoins when the flush completes")
+    {
+        IsDiskFault = true,
+    };
 
     private readonly GroupId _groupId = context.GroupId;
 
@@ -59,6 +62,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     public SnapshotOutcome RequestedSnapshot => _coreAndWriter?.Core.RequestedSnapshot ?? SnapshotOutcome.Failed;
 
     public bool IsSavingSnapshot => _coreAndWriter?.Core.IsSavingSnapshot == true;
+
+    public bool IsLargeAndDurable => Core.IsLargeAndDurable;
 
     public bool ShouldDelayStop => Outage is null && !context.Statistics.IsFlushStalled && Core.ShouldDelayStop;
 

@@ -286,6 +286,25 @@ public sealed class StoredGroupTests : IDisposable
         Assert.DoesNotContain(hosts[victim].Log.Lines, static line => line.Id == 4102);
     });
 
+    [Theory]
+    [InlineData(1), InlineData(3)]
+    public void Calls_on_a_leader_with_a_full_disk_name_that_cause(int count) => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync(GroupOptions.Replicas(count), count: count);
+        var leader = groups.Single(static g => g.IsLeader);
+        await World.DelayAsync(3);
+        foreach (var host in hosts)
+            host.Disk!.Capacity = 0;
+
+        var inFlight = await Assert.ThrowsAsync<GroupOfflineException<string>>(async () => await leader.ExecuteAsync(new string('x', 200_000)));
+        var later = await Assert.ThrowsAsync<GroupOfflineException<string>>(async () => await leader.ExecuteAsync("later"));
+        var query = await Assert.ThrowsAsync<GroupQueryOfflineException<Unit>>(async () => await leader.QueryAsync(default, Consistency.Strong));
+
+        Assert.All([inFlight.Reason, later.Reason, query.Reason], static reason => Assert.Equal(OfflineReason.DiskUnavailable, reason));
+        Assert.Equal((OfflineOutcome.Unknown, OfflineOutcome.NotSubmitted), (inFlight.Outcome, later.Outcome));
+        Assert.Contains("its disk is full", inFlight.Message, StringComparison.Ordinal);
+    });
+
     [Fact]
     public void A_flush_that_hangs_fails_the_calls_and_the_group_resumes_after_it() => _stored.Run(async () =>
     {

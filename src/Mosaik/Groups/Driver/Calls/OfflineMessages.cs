@@ -33,6 +33,7 @@ internal static class OfflineMessages
         OfflineReason.UpgradePending => "not all members run a release that can read the command, or its feature level is not active; "
             + "finish any upgrade, and restart or replace any missing voter",
         OfflineReason.MigrationPending => "a migration is filling the group or collection, or has sealed it as its source; finish the deployment or the rollback",
+        OfflineReason.DiskUnavailable => "this node cannot write to its disk; free up space, or check the disk",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, null),
     };
 

@@ -9,6 +9,12 @@ internal static class UnavailabilityText
     /// <summary>Whether an explanation says that too few voters are reachable. A running node that has not opened the group is not.</summary>
     public static bool CountsReachableVoters(string explanation) => explanation.Contains(" are reachable", StringComparison.Ordinal);
 
+    /// <summary>Returns the reason to report for a failed call. Raft sees a failed disk only as the loss of its leader.</summary>
+    public static OfflineReason GetRootReason(OfflineReason reason, in RaftStatus status) => status.Suspension is { IsDiskFault: true }
+        && reason is OfflineReason.NoLeader or OfflineReason.Candidate or OfflineReason.LeadershipLost or OfflineReason.ForwardTimeout
+            ? OfflineReason.DiskUnavailable
+            : reason;
+
     /// <summary>Returns the explanation as a clause to embed in a message, or null if the group has a leader or enough voters.</summary>
     public static string? Describe(in RaftStatus status)
     {

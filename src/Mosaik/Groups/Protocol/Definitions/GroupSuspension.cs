@@ -18,7 +18,10 @@ internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string
         LacksState = true,
     };
 
-    public static GroupSuspension FullDisk { get; } = new(SuspensionKind.Rejoining, "its disk is full, and it rejoins when space has been freed");
+    public static GroupSuspension FullDisk { get; } = new(SuspensionKind.Rejoining, "its disk is full, and it rejoins when space has been freed")
+    {
+        IsDiskFault = true,
+    };
 
     /// <summary>The status of a member that loads a restore point. It reconnects automatically afterwards.</summary>
     public static GroupSuspension Restoring { get; } = new(SuspensionKind.Rejoining, "this node is restoring it from the backup") { LacksState = true, IsPlanned = true };
@@ -44,6 +47,9 @@ internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string
     {
         LacksState = true,
     };
+
+    /// <summary>Whether the member's disk is full or does not respond.</summary>
+    public bool IsDiskFault { get; init; }
 
     /// <summary>Whether the suspension is a normal step of a restore.</summary>
     public bool IsPlanned { get; init; }

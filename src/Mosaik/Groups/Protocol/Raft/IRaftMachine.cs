@@ -83,10 +83,9 @@ internal interface IRaftMachine
     /// <summary>Runs an encoded query against the current state. <paramref name="error"/> comes from the state machine or a codec.</summary>
     bool TryQuery(ReadOnlyMemory<byte> query, out ReadOnlyMemory<byte> result, out Exception? error);
 
-    /// <summary>Reports the error of another member's query, because the protocol cannot send it to the caller.</summary>
-    void OnForwardedQueryFailed(Exception error)
-    {
-    }
+    /// <summary>Reports that another member's query has no result, and returns whether that member should answer the query itself.</summary>
+    /// <param name="error">The error, which the protocol cannot send to the caller, or null if the result is too large.</param>
+    bool TryDeclineQuery(Exception? error) => false;
 
     /// <summary>Reports which leader will answer a local caller's query, unless the query is forwarded again.</summary>
     void OnQueryForwarded(object call, PeerId leader)

@@ -104,10 +104,10 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         return true;
     }
 
-    public void CompleteQuery(ulong id, ReadOnlyMemory<byte> result, LogIndex position, RaftEffects effects)
+    public void CompleteQuery(ulong id, QueryOutcome outcome, ReadOnlyMemory<byte> result, LogIndex position, RaftEffects effects)
     {
         if (_forwardedRequests.TryGetValue(id, out var call) && call.IsQuery && _forwardedRequests.Remove(id))
-            effects.QueryCompletions.Add(new QueryCompletion(call.Token, QueryOutcome.Answered, result, position, Error: null));
+            effects.QueryCompletions.Add(new QueryCompletion(call.Token, outcome, result, position, Error: null));
     }
 
     /// <summary>

@@ -30,4 +30,7 @@ internal enum QueryOutcome
 
     /// <summary>Leadership is being transferred. Resubmit the query when <see cref="RaftCore.ShouldPauseCalls"/> is false.</summary>
     Redirected,
+
+    /// <summary>The leader could not answer. The caller must answer from its own state, once that has reached the position.</summary>
+    Declined,
 }

@@ -245,8 +245,13 @@ internal sealed partial class RaftCore
     {
         if (message is ForwardMessage.QueryResponse response && _pendingCalls.FindSequence(response.RequestId) is { } querySequence)
         {
-            _pendingCalls.CompleteQuery(response.RequestId, response.Result, response.Position, _step.Effects);
+            _pendingCalls.CompleteQuery(response.RequestId, QueryOutcome.Answered, response.Result, response.Position, _step.Effects);
             ExtendRequestDeadlines(bond, querySequence);
+        }
+        else if (message is ForwardMessage.QueryResponse refusal)
+        {
+            var queryId = ForwardMessage.QueryResponse.ToggleDeclined(refusal.RequestId);
+            _pendingCalls.CompleteQuery(queryId, QueryOutcome.Declined, result: default, refusal.Position, _step.Effects);
         }
 
         if (message is not ForwardMessage.CommandAck ack)

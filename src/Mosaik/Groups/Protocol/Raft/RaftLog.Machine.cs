@@ -73,13 +73,13 @@ internal sealed partial class RaftLog
             token, isAnswered ? QueryOutcome.Answered : QueryOutcome.Failed, result, Committed.Index, error));
     }
 
-    /// <summary>Answers a query that another member has forwarded. A rejected query gets no response, so its caller times out.</summary>
+    /// <summary>Answers a query that another member has forwarded, or declines it. A declined query is still a read barrier for its sender.</summary>
     public void ExecuteQuery(BondView sender, ulong requestId, ReadOnlyMemory<byte> query)
     {
         if (_machine.TryQuery(query, out var result, out var error) && result.Length <= RaftWire.MaxPayload - RaftWire.Overhead)
             _step.Send(sender, RaftFrames.EncodeForwardQueryResponse(requestId, result.Span, Committed.Index));
-        else if (error is not null)
-            _machine.OnForwardedQueryFailed(error);
+        else if (_machine.TryDeclineQuery(error) && sender.SupportsExtensions)
+            _step.Send(sender, RaftFrames.EncodeForwardQueryResponse(ForwardMessage.QueryResponse.ToggleDeclined(requestId), result: [], Committed.Index));
     }
 
     // A replay rebuilds the state, and completes no calls. logEnd only overrides the last log position reported to the state machine.

@@ -160,7 +160,7 @@ internal sealed partial class GroupOutbox : IOutboxStore
     private ImmutableList<OutboxRow> GetRows(string queue) => Read(core => core.Find(queue))?.Rows ?? [];
 
     private GroupOfflineException<Unit> CreateOfflineError(CommandFailure failure) =>
-        new(_group.GroupId, [], failure.Outcome, failure.Reason, assigned: null, UnavailabilityText.Describe(Status.Core));
+        new(_group.GroupId, [], failure.Outcome, UnavailabilityText.GetRootReason(failure.Reason, Status.Core), assigned: null, UnavailabilityText.Describe(Status.Core));
 
     private async Task RunAsync()
     {

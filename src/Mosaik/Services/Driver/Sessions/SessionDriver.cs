@@ -1,5 +1,6 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Protocol.Readiness;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
@@ -90,7 +91,8 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
             return OfflineReason.MigrationPending;
         if (Group.IsOnline)
             return OfflineReason.ForwardTimeout;
-        return Group.When.Status.Current.Core.IsAuthorized ? OfflineReason.NoLeader : OfflineReason.Unauthorized;
+        var status = Group.When.Status.Current.Core;
+        return status.IsAuthorized ? UnavailabilityText.GetRootReason(OfflineReason.NoLeader, status) : OfflineReason.Unauthorized;
     }
 
     private async Task RunAsync()

@@ -71,5 +71,12 @@ internal abstract record ForwardMessage
     internal sealed record Query(ReadOnlyMemory<byte> Bytes, ulong RequestId) : ForwardMessage;
 
     /// <summary>The result of a strong query, with the leader's commit index.</summary>
-    internal sealed record QueryResponse(ulong RequestId, ReadOnlyMemory<byte> Result, LogIndex Position) : ForwardMessage;
+    internal sealed record QueryResponse(ulong RequestId, ReadOnlyMemory<byte> Result, LogIndex Position) : ForwardMessage
+    {
+        /// <summary>
+        /// Converts between the id of a query and the id of the response that declines it. Request ids are random, so release 0.3 ignores
+        /// that response, like the response to a query that has timed out.
+        /// </summary>
+        public static ulong ToggleDeclined(ulong requestId) => ~requestId;
+    }
 }
