@@ -202,7 +202,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private protected TResult ReadCurrent<TArgument, TResult>(TArgument argument, Func<CollectionState, TArgument, TResult> read) => read(State, argument);
 
     private protected StoredItem? FindCurrent<TKey>(TKey key) =>
-        ReadCurrent(key, static (state, wanted) => StoredItemReader.TryFind(state.Items, wanted, out var item) ? item : null);
+        ReadCurrent(key, static (state, wanted) => StoredItemReader.TryFind(state, wanted, out var item) ? item : null);
 
     private protected StoredItem? FindCurrentAt(long index) =>
         ReadCurrent(index, static (state, at) => at >= 0 && at < state.Items.Count ? state.Items[(int)at] : null);

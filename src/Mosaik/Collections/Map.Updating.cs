@@ -152,7 +152,7 @@ public sealed partial class Map<TKey, TValue>
     }
 
     /// <summary>Returns the stored bytes of the value (part 1 of the item), because re-encoding a value may produce different bytes.</summary>
-    private byte[]? FindEncodedValue(TKey key) => StoredItemReader.TryFind(Instance.State.Items, key, out var item) ? item.GetPart(1).ToArray() : null;
+    private byte[]? FindEncodedValue(TKey key) => StoredItemReader.TryFind(Instance.State, key, out var item) ? item.GetPart(1).ToArray() : null;
 
     // The compare-and-swap that _updateBatcher uses. A lost command is normally resent. If one of its updates was canceled in the
     // meantime, shouldCancelResend returns true, and a no-op (the removal of no keys) is sent instead.

@@ -133,7 +133,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     private ValueTask<ReplyAt<bool>> CompareExchangeCoreAsync(TKey key, TValue expected, Optional<TValue> replacement, CancellationToken cancellationToken) =>
         RunCompareExchangeAsync(
             (key, expected, replacement), new Optional<TValue>(expected), replacement,
-            () => StoredItemReader.TryFind(Instance.State.Items, key, out var item) ? item.GetPart(2).ToArray() : null, // part 2 is the value
+            () => StoredItemReader.TryFind(Instance.State, key, out var item) ? item.GetPart(2).ToArray() : null, // part 2 is the value
             (expectedBytes, replacementBytes) => QueueCommands<TPriority, TKey, TValue>.EncodeCompareExchange(
                 key, expectedBytes ?? throw new InvalidDataException("The expected value must not be null."), replacementBytes, Codec),
             cancellationToken);

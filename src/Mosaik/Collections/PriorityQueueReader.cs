@@ -78,7 +78,7 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     /// <returns>True if the key exists.</returns>
     public bool TryGetPriority(TKey key, [MaybeNullWhen(false)] out TPriority priority)
     {
-        var isFound = StoredItemReader.TryFind(State.Items, key, out var item);
+        var isFound = StoredItemReader.TryFind(State, key, out var item);
         priority = isFound ? DecodePriority(item!) : default; // it was found
         return isFound;
     }

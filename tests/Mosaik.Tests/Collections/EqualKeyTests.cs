@@ -16,7 +16,6 @@ public sealed class EqualKeyTests : IDisposable
 
     public void Dispose() => _world.Dispose();
 
-    // With few items, a lookup reads all of them. With many, it tries each form.
     [Theory, InlineData(0), InlineData(100)]
     public void A_set_treats_all_scales_as_one_element_and_keeps_the_first(int otherCount) => _world.Run(async () =>
     {
@@ -166,6 +165,75 @@ public sealed class EqualKeyTests : IDisposable
         await set.DisposeAsync();
         await Assert.ThrowsAsync<CollectionClosedException>(async () => await write); // not the error of its timeout
     });
+
+    [Fact]
+    public void The_work_for_a_key_with_several_decimals_does_not_grow_with_the_collection() => _world.Run(async () =>
+    {
+        var map = (await _world.JoinAsync()).Collections.Map<CountedKey, int>("boxes");
+        await FillAsync(0, 10);
+        var early = await FillAsync(10, 10);
+        await FillAsync(20, 300);
+        Assert.InRange(await FillAsync(320, 10), 1, 2 * early);
+
+        async Task<long> FillAsync(int start, int count)
+        {
+            var before = CountedKey.Created;
+            foreach (var i in Enumerable.Range(start, count))
+            {
+                Assert.False(map.ContainsKey(new(i, 2m, 3m)));
+                await map.SetAsync(new(i + 0.0m, 2.00m, 3m), i);
+                Assert.Equal(i, map[new(i, 2.0m, 3.000m)]);
+            }
+
+            return CountedKey.Created - before;
+        }
+    });
+
+    [Fact]
+    public void Each_snapshot_finds_the_forms_and_values_that_it_has() => _world.Run(async () =>
+    {
+        var map = (await _world.JoinAsync()).Collections.Map<decimal, int>("prices");
+        var (random, model) = (new Random(1), new Dictionary<decimal, int>());
+        List<(MapSnapshot<decimal, int> Snapshot, Dictionary<decimal, int> Model)> versions = [];
+        for (var step = 0; step < 400; step++)
+        {
+            var key = PickKey();
+            if (step % 150 == 149)
+            {
+                await map.ClearAsync();
+                model.Clear();
+            }
+            else if (random.Next(3) == 0 && model.Remove(key))
+            {
+                await map.RemoveAsync(key);
+            }
+            else
+            {
+                await map.SetAsync(key, model[key] = step);
+            }
+
+            versions.Add((map.Snapshot(), new(model)));
+            var (snapshot, expected) = versions[random.Next(versions.Count)];
+            key = PickKey();
+            Assert.Equal((expected.Count, expected.GetValueOrDefault(key, -1)), (snapshot.Count, snapshot.TryGetValue(key, out var value) ? value : -1));
+        }
+
+        decimal PickKey() => random.Next(60) + new decimal(0, 0, 0, isNegative: false, (byte)random.Next(3));
+    });
+
+    /// <summary>Counts how often keys are created or decoded. Only one test may use it.</summary>
+    public sealed record CountedKey(decimal Width, decimal Height, decimal Depth)
+    {
+        public static long Created { get; private set; }
+
+        public decimal Width { get; } = Count(Width);
+
+        private static decimal Count(decimal width)
+        {
+            Created++;
+            return width;
+        }
+    }
 
     public sealed record Shift(string Worker, DateTime? Day, decimal Hours);
 }

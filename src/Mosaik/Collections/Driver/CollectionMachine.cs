@@ -31,10 +31,10 @@ internal sealed class CollectionMachine(
     /// <summary>The values that the replica has copied out of applied commands. The Raft log shares these bytes to save memory.</summary>
     public List<SharedValue> CopiedValues { get; } = replica.Core.CopiedValues = [];
 
-    public long? StateBytes => replica.Core.HeapBytes;
+    public long? StateBytes => replica.HeapBytes;
 
     /// <summary>Republishes the state with a higher revision after a restore, so that the revisions of discarded writes are not reused.</summary>
-    public RestoreRule RestoreRule => new(skip => replica.Publish?.Invoke(replica.Core.Freeze(skip.Target.Index.Value)));
+    public RestoreRule RestoreRule => new(skip => replica.PublishState(replica.Core.Freeze(skip.Target.Index.Value)));
 
     public InPlaceApplier<bool> InPlaceApplier => field ??= ApplyInPlace;
 

@@ -2,7 +2,6 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Decoding;
 using Mosaik.Codecs.Protocol;
-using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -61,7 +60,7 @@ internal static class StoredItemReader
 
     /// <summary>Finds an item by any form of its key. Allocates only for long keys, and for keys with several <see cref="KeyForms"/>.</summary>
     [SkipLocalsInit]
-    public static bool TryFind<TKey>(Tree<StoredItem> items, TKey key, [MaybeNullWhen(false)] out StoredItem item)
+    public static bool TryFind<TKey>(CollectionState state, TKey key, [MaybeNullWhen(false)] out StoredItem item)
     {
         if (key is null)
             throw new ArgumentNullException(nameof(key));
@@ -69,7 +68,8 @@ internal static class StoredItemReader
         try
         {
             CanonicalCodec<TKey>.Instance.Converter.Write(ref writer, in key);
-            return items.TryFind(new KeyProbe(writer.Written), out item) || (item = KeyForms<TKey>.Instance?.FindStored(items, writer.Written).FirstOrDefault()) is not null;
+            return state.Items.TryFind(new KeyProbe(writer.Written), out item)
+                || (KeyForms<TKey>.Instance is { } forms && (item = state.FindForms(forms, writer.Written).FirstOrDefault()) is not null);
         }
         finally
         {
@@ -79,13 +79,13 @@ internal static class StoredItemReader
 
     /// <summary>Finds an item by a string key without allocating the string.</summary>
     [SkipLocalsInit]
-    public static bool TryFind(Tree<StoredItem> items, ReadOnlySpan<char> key, [MaybeNullWhen(false)] out StoredItem item)
+    public static bool TryFind(CollectionState state, ReadOnlySpan<char> key, [MaybeNullWhen(false)] out StoredItem item)
     {
         var writer = new PostcardWriter(stackalloc byte[StackBufferSize]);
         try
         {
             writer.WriteString(key);
-            return items.TryFind(new KeyProbe(writer.Written), out item);
+            return state.Items.TryFind(new KeyProbe(writer.Written), out item);
         }
         finally
         {

@@ -6,6 +6,8 @@ namespace Mosaik.Collections.Protocol;
 internal class CollectionState(ulong revision, Tree<StoredItem> items, Tree<StoredItem> byPriority)
 {
     private object? _view;
+    private KeyFormIndexer? _indexer; // null unless a replica has published the state
+    private KeyFormIndex? _formIndex; // threads that race to fill this cache create equivalent objects
 
     /// <summary>The state before the first log entry.</summary>
     public static CollectionState Empty { get; } = new(0, default, default);
@@ -33,6 +35,19 @@ internal class CollectionState(ulong revision, Tree<StoredItem> items, Tree<Stor
     /// between them.
     /// </summary>
     public virtual bool HasSameItemsAs(CollectionState other) => ReferenceEquals(items.Root, other.Items.Root);
+
+    /// <summary>Makes this state the latest one of a replica. It must not have been published yet.</summary>
+    public void Attach(KeyFormIndexer indexer) => (_indexer, _formIndex) = (indexer, indexer.Follow(items));
+
+    /// <summary>Returns the items whose keys are forms of a key.</summary>
+    public List<StoredItem> FindForms(IKeyForms forms, ReadOnlySpan<byte> key)
+    {
+        if (items.Count == 0)
+            return [];
+        if (_formIndex is not { } index || index.Forms != forms)
+            _formIndex = index = (_indexer ?? new()).GetIndex(forms, items);
+        return index.Find(key);
+    }
 
     /// <summary>Returns the typed view of this state, which is created once and cached.</summary>
     public TView GetOrCreateView<TView, TCodec>(TCodec codec, Func<CollectionState, TCodec, TView> create)

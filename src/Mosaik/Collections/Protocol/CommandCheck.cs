@@ -33,7 +33,7 @@ internal sealed class CommandCheck(
         {
             if (keys is null)
                 return key.ToArray();
-            var stored = keys.FindStored(state.Items, key.Span);
+            var stored = state.FindForms(keys, key.Span);
             var exact = stored.Find(item => item.KeyBytes.SequenceEqual(key.Span));
             if (stored.Count > 1 && !(isRemoval && (isApplied || exact is not null)))
             {

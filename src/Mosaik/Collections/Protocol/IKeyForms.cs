@@ -1,5 +1,3 @@
-using Mosaik.Collections.Persistent;
-
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
@@ -10,7 +8,4 @@ internal interface IKeyForms
 {
     /// <summary>Returns the same bytes for all forms of a key.</summary>
     byte[] Normalize(ReadOnlySpan<byte> key);
-
-    /// <summary>Returns the items whose keys are forms of a key.</summary>
-    List<StoredItem> FindStored(Tree<StoredItem> items, ReadOnlySpan<byte> key);
 }

@@ -13,7 +13,7 @@ internal readonly ref struct KeyProbe(ReadOnlySpan<byte> key) : ITreeProbe<Store
 {
     private readonly ReadOnlySpan<byte> _key = key;
 
-    public ulong Rank { get; } = ComputeRank(key);
+    public ulong Rank { get; init; } = ComputeRank(key);
 
     public static ulong ComputeRank(ReadOnlySpan<byte> key) => XxHash3.HashToUInt64(key);
 

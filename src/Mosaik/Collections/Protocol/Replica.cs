@@ -17,9 +17,12 @@ namespace Mosaik.Collections.Protocol;
 /// </remarks>
 internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTimeOffset> clock, TimeSpan maxRequestAge)
 {
+    private readonly KeyFormIndexer _keyForms = new();
     private List<TakenSnapshot> _takenSnapshots = [];
 
     public CollectionCore Core => core;
+
+    public long HeapBytes => core.HeapBytes + _keyForms.HeapBytes;
 
     /// <summary>The history needed to merge changes after a network partition, or null if merging is disabled.</summary>
     public MergeHistory? MergeHistory { get; init; }
@@ -55,6 +58,12 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
 
         var state = core.Freeze(index - 1);
         state = MergeHistory?.OnBatchApplied(state, firstEntry.Term) ?? state;
+        PublishState(state);
+    }
+
+    public void PublishState(CollectionState state)
+    {
+        state.Attach(_keyForms);
         Publish?.Invoke(state);
     }
 
@@ -73,9 +82,10 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
     public void Install(Tree<StoredItem> items, LogCursor lastIncluded, PendingSnapshotInstall installation)
     {
         core.Load(items);
+        _keyForms.Reset();
         var state = core.Freeze(lastIncluded.Index.Value);
         state = MergeHistory?.OnSnapshotInstalled(state, lastIncluded, installation) ?? state;
-        Publish?.Invoke(state);
+        PublishState(state);
     }
 
     /// <summary>
@@ -86,6 +96,7 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
         if (core.Count <= 1)
             return false;
         core.Load(default);
+        _keyForms.Reset();
         Publish?.Invoke(CollectionState.Unloaded);
         return true;
     }

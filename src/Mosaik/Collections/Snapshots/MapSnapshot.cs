@@ -57,12 +57,12 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
         : throw new KeyNotFoundException($"There is no entry with the key '{key}'.");
 
     /// <inheritdoc/>
-    public bool ContainsKey(TKey key) => StoredItemReader.TryFind(_state.Items, key, out _);
+    public bool ContainsKey(TKey key) => StoredItemReader.TryFind(_state, key, out _);
 
     /// <inheritdoc/>
     public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
     {
-        var isFound = StoredItemReader.TryFind(_state.Items, key, out var item);
+        var isFound = StoredItemReader.TryFind(_state, key, out var item);
         value = isFound ? DecodeValue(item!, _codec) : default; // it was found
         return isFound;
     }
@@ -78,7 +78,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
 
     internal bool TryGetValue(ReadOnlySpan<char> key, [MaybeNullWhen(false)] out TValue value)
     {
-        var isFound = StoredItemReader.TryFind(_state.Items, key, out var item);
+        var isFound = StoredItemReader.TryFind(_state, key, out var item);
         value = isFound ? DecodeValue(item!, _codec) : default; // it was found
         return isFound;
     }

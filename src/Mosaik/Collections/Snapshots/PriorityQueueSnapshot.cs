@@ -38,7 +38,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     /// <summary>Returns whether the queue contains a key.</summary>
     /// <param name="key">The key.</param>
     /// <returns>True if the key exists.</returns>
-    public bool ContainsKey(TKey key) => StoredItemReader.TryFind(_state.Items, key, out _);
+    public bool ContainsKey(TKey key) => StoredItemReader.TryFind(_state, key, out _);
 
     /// <summary>Gets the entry of a key.</summary>
     /// <param name="key">The key.</param>
@@ -46,7 +46,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     /// <returns>True if the key exists.</returns>
     public bool TryGet(TKey key, out PriorityEntry<TPriority, TKey, TValue> entry)
     {
-        var isFound = StoredItemReader.TryFind(_state.Items, key, out var item);
+        var isFound = StoredItemReader.TryFind(_state, key, out var item);
         entry = isFound ? DecodeEntry(item!, _codec) : default; // it was found
         return isFound;
     }

@@ -31,7 +31,7 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     public int Count => _state.Items.Count;
 
     /// <inheritdoc/>
-    public bool Contains(T item) => StoredItemReader.TryFind(_state.Items, item, out _);
+    public bool Contains(T item) => StoredItemReader.TryFind(_state, item, out _);
 
     /// <inheritdoc/>
     public bool IsSubsetOf(IEnumerable<T> other) => Compare(other).Common == Count;
@@ -81,7 +81,7 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
         var (common, hasExtraElements) = (new HashSet<StoredItem>(ReferenceEqualityComparer.Instance), false);
         foreach (var element in RequireNotNull(other))
         {
-            if (element is not null && StoredItemReader.TryFind(_state.Items, element, out var item))
+            if (element is not null && StoredItemReader.TryFind(_state, element, out var item))
                 common.Add(item);
             else
                 hasExtraElements = true;
