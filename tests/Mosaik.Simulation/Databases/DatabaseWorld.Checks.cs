@@ -26,7 +26,7 @@ internal sealed partial class DatabaseWorld
         return rows;
     }
 
-    private static bool HasPartialIndex(TableRows table) => Array.Exists(table.Indexes, static index => index is { Cursor: not null, Current.Count: > 0 });
+    private static bool HasPartialIndex(TableRows table) => Array.Exists(table.Indexes, static index => index is { Cursor: not null, EntryCount: > 0 });
 
     [DoesNotReturn]
     private void Fail(string invariant, string detail) => throw new InvariantViolationException(
@@ -92,7 +92,7 @@ internal sealed partial class DatabaseWorld
         if (_state.FindIndex(spec.Id) is not { } index)
             throw new InvariantViolationException(Content, $"the index {spec.Binding.Name} is missing");
         var builder = GetTable(spec.Table).Indexes.Single(other => other.Definition.Id == spec.Id);
-        var (cursor, entries) = (builder.Cursor, GetRows(index.IsComplete ? index.Entries : builder.Current));
+        var (cursor, entries) = (builder.Cursor, GetRows(index.IsComplete ? index.Entries : builder.GetEntries(new ReadCondition([], [byte.MaxValue], Count: 0, Revision: 0))));
         var rows = _storedRows[spec.Table].FindAll(row => cursor is null || row.Item.KeyBytes.SequenceCompareTo(cursor) < 0);
         var damagedCount = spec.IsUnique ? rows.Count(static row => row.Value.IsDamaged) : 0;
         if (index.IsComplete != cursor is null || index.InvalidCount != damagedCount

@@ -131,7 +131,7 @@ public sealed class BulkLoadTests
             foreach (var index in table.RankedIndexes)
                 yield return DescribeTree(index.Tree.Current);
             foreach (var index in table.Indexes)
-                yield return $"{index.Freeze() with { Entries = default }} {DescribeTree(index.Current)}";
+                yield return $"{index.Freeze() with { Entries = default }} {DescribeTree(index.GetEntries(new ReadCondition([], [0xff], 0, 0)))}";
         }
 
         // Searching for each key checks the ranks and the counts in the inner nodes.

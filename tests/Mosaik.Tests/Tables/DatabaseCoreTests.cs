@@ -190,13 +190,13 @@ public sealed class DatabaseCoreTests
             {
                 var rows = GetRows(index.Definition.IsUnique ? Users : Other);
                 var indexed = rows.Take(index.IsComplete ? rows.Count : rebuilt.EntryCount).ToList();
-                var tree = index.IsComplete ? index.Entries : _core.FindIndex(index.Definition.Id)!.Current;
+                var tree = index.IsComplete ? index.Entries : _core.FindIndex(index.Definition.Id)!.GetEntries(new ReadCondition([], [0xff], 0, 0));
                 var entries = Enumerable.Range(0, tree.Count).Select(i => tree[i].AsRow());
                 Assert.True(indexed.OrderBy(row => Convert.ToHexString(index.Definition.GetKey(row.GetPart(1), out _)), StringComparer.Ordinal).SequenceEqual(entries));
                 var values = indexed.Select(static row => Encoding.UTF8.GetString(row.GetPart(1))).Where(static json => json != """{"e":null}""").ToList();
                 Assert.Equal(index.Definition.IsUnique ? values.Count - values.Distinct(StringComparer.Ordinal).Count() : 0, index.DuplicateCount);
                 Assert.Equal(index.IsComplete && index.DuplicateCount == 0, index.IsReady);
-                Assert.True(!index.IsComplete || index.HeapBytes == rebuilt.HeapBytes);
+                Assert.True(!index.IsComplete || (_core.IsReclaiming ? index.HeapBytes >= rebuilt.HeapBytes : index.HeapBytes == rebuilt.HeapBytes));
             }
 
             Assert.False(wasEnforced is true && State.FindIndex(Unique.Id) is { IsEnforced: false });

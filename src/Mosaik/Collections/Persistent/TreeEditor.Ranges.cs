@@ -29,6 +29,13 @@ internal sealed partial class TreeEditor<T>
         return removedRange;
     }
 
+    /// <summary>Inserts the items of a tree that no editor changes any more, without visiting them.</summary>
+    public void InsertRange(int index, Tree<T> items)
+    {
+        var (left, right) = Split(Current, index);
+        Reset(Join(Join(left, items), right));
+    }
+
     private (Tree<T> Left, Tree<T> Right) Split(Tree<T> tree, int index)
     {
         if (index == 0)

@@ -30,8 +30,6 @@ namespace Mosaik.Tables.Driver;
 [SuppressMessage("Design", "CA1001", Justification = "The CancellationTokenSource has no timer, and calls may use its token after shutdown.")]
 internal sealed class TableDriver
 {
-    private const int SweepsPerReclaim = 4; // reclaiming a row is cheaper than expiring it
-
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100), ReleaseTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan ReclaimPause = TimeSpan.FromMilliseconds(1), LimitWarningInterval = TimeSpan.FromMinutes(10);
 
@@ -285,7 +283,7 @@ internal sealed class TableDriver
             _expiration.SetSoleHolder(Writer.IsSoleMember ? SessionId : null);
             var timestamp = _instance.Group.Time.NextTimestamp;
             var command = _expiration.GetNextCommand(_core, status.Core.Term.Value, timestamp, _context.Now, out var nextRunAt);
-            if (command is TableCommand.Expire && _core.IsReclaiming)
+            if (command is TableCommand.Expire && _core.MayExpireRemovedRows(timestamp))
                 return _context.Now + ReclaimPause; // the command might have to skip millions of removed rows
             if (command is not null)
                 _ = SweepAsync(command, status.Core.Term); // not awaited, so that a mass expiration does not delay writes
@@ -300,7 +298,7 @@ internal sealed class TableDriver
         {
             if (!_core.IsReclaiming)
                 return TimeSpan.MaxValue;
-            _core.Reclaim(SweepsPerReclaim * Limits.MaxSweepRows);
+            _core.ReclaimStep();
         }
 
         _instance.Group.Loop.Wake(); // the group reports the new size to the quota

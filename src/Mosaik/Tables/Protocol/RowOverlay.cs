@@ -26,7 +26,7 @@ internal sealed class RowOverlay(TableState state, RowOverlay? parent = null)
         tree.RemoveRange(start, count);
     }
 
-    /// <inheritdoc cref="StateRouting.GetTree"/>
+    /// <inheritdoc cref="StateRouting.GetTree(TableState, ulong)"/>
     public Tree<StoredItem> GetTree(ulong id)
     {
         if (_tables.TryGetValue(id, out var rows))

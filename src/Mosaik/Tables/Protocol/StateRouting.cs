@@ -14,6 +14,12 @@ internal static class StateRouting
     public static Tree<StoredItem> GetTree(this TableState state, ulong id) =>
         state is DatabaseState database ? database.FindTable(id)?.Items ?? database.FindIndex(id)?.Entries ?? default : state.Items;
 
+    /// <summary>Returns rows or entries that are exact only within the range of a condition, which can be faster.</summary>
+    public static Tree<StoredItem> GetTree(this TableState state, ReadCondition read) =>
+        (state as DatabaseState)?.FindIndex(state.GetId(read.From)) is { IsComplete: true, View: { } view }
+            ? view.GetEntries(state.RemovePrefix(read))
+            : state.GetTree(state.GetId(read.From));
+
     public static IndexDefinition? FindIndexDefinition(this TableState state, ulong id) => (state as DatabaseState)?.FindIndex(id)?.Definition;
 
     public static ulong GetId(this TableState state, byte[] wireKey) => state is DatabaseState ? WireKey.ReadId(wireKey) : 0;
@@ -45,7 +51,7 @@ internal static class StateRouting
         var id = state.GetId(read.From);
         return read.To is null && state is DatabaseState database && database.FindTable(id) is null
             ? database.FindIndex(id) is { IsEnforced: true }
-            : state.GetTree(id).Satisfies(state.RemovePrefix(read));
+            : state.GetTree(read).Satisfies(state.RemovePrefix(read));
     }
 
     /// <summary>Whether a write changes a row that a condition covers, directly or through an index.</summary>

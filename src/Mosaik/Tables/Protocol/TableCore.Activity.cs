@@ -30,7 +30,7 @@ internal sealed partial class TableCore
     private void CountConflict(EncodedProposal proposal, EncodedCondition failedRead)
     {
         var items = isDatabase ? default : Rows.Current;
-        if ((isDatabase ? FindTree(failedRead.Id, out items) : Rows) is not { } table || (!isDatabase && IsPartOfChain(proposal)))
+        if ((isDatabase ? FindTree(failedRead, out items) : Rows) is not { } table || (!isDatabase && IsPartOfChain(proposal)))
             return;
         var indexId = isDatabase && failedRead.Id != table.Id ? failedRead.Id : 0;
         var read = isDatabase ? failedRead.WithoutId() : failedRead;

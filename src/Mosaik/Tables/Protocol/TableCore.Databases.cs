@@ -27,7 +27,7 @@ internal sealed partial class TableCore
                 continue;
             }
 
-            var table = FindTree(condition.Id, out var items);
+            var table = FindTree(condition, out var items);
             if (table is not { Access: TableAccess.Open })
                 return Refuse(table, condition.Id);
             if (table.NextExpiry <= Time)
@@ -53,7 +53,7 @@ internal sealed partial class TableCore
             var condition = new EncodedCondition(ref reader);
             var lacksEnforcement = !condition.IsRange && FindIndex(condition.Id) is { IsEnforced: false };
             if (condition.IsPredecessorApplied
-                || (!lacksEnforcement && FindTree(condition.Id, out var items) is { } table && condition.WithoutId().HoldsIn(items, table)))
+                || (!lacksEnforcement && FindTree(condition, out var items) is { } table && condition.WithoutId().HoldsIn(items, table)))
                 continue;
             CountConflict(proposal, condition);
             OnRejected?.Invoke(session, proposal, condition);
@@ -68,12 +68,13 @@ internal sealed partial class TableCore
     private static ulong Refuse(TableRows? table, ulong id) =>
         (table is { Access: TableAccess.Sealed } ? new Refusal(RefusalKind.Sealed, table.Id) : new Refusal(RefusalKind.Unavailable, id)).Outcome;
 
-    /// <summary>Finds the rows of a table or the entries of a complete index. Returns the table, or null.</summary>
-    private TableRows? FindTree(ulong id, out Tree<StoredItem> items)
+    /// <summary>Finds the rows of a table or the entries of a complete index, to evaluate a condition. Returns the table, or null.</summary>
+    private TableRows? FindTree(EncodedCondition condition, out Tree<StoredItem> items)
     {
+        var id = condition.Id;
         var table = FindTable(id);
         var index = table is null && FindIndex(id) is { Cursor: null } completeIndex ? completeIndex : null;
-        items = table?.Current ?? index?.Current ?? default;
+        items = table?.Current ?? index?.GetEntries(condition.WithoutId()) ?? default;
         return table ?? index?.Table;
     }
 

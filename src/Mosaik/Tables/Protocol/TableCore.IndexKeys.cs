@@ -11,7 +11,7 @@ internal sealed partial class TableCore
 {
     private const ulong IndexKeysVersion = 1;
 
-    public bool HasIndexKeys => Array.Exists(_indexes, static index => index.Cursor is null && index.Current.Count > 0);
+    public bool HasIndexKeys => Array.Exists(_indexes, static index => index.Cursor is null && index.EntryCount > 0);
 
     /// <summary>Returns the index keys of the current state. Later commands do not affect them.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> SaveIndexKeys()

@@ -16,6 +16,18 @@ internal sealed partial class TableCore
     /// <inheritdoc cref="TableRows.Reclaim"/>
     public void Reclaim(int maxRows) => Array.Find(Tables, static table => table.IsReclaiming)?.Reclaim(maxRows);
 
+    /// <summary>Reclaims as many rows as a few milliseconds allow.</summary>
+    public void ReclaimStep()
+    {
+        const int SweepsPerStep = 4; // reclaiming a row is cheaper than expiring it
+        const int RowsPerEntry = 8; // deleting an index entry takes as long as reclaiming this many rows
+        if (Array.Find(Tables, static table => table.IsReclaiming) is { } next)
+            next.Reclaim(Math.Max(1, SweepsPerStep * limits.MaxSweepRows / (1 + (RowsPerEntry * next.Indexes.Length))));
+    }
+
+    /// <summary>Whether an expiration at this time might have to skip removed rows.</summary>
+    public bool MayExpireRemovedRows(long time) => IsReclaiming && Array.Exists(Tables, table => table.IsReclaiming && table.NextExpiry <= Math.Max(time, Time));
+
     /// <summary>
     /// Returns how many bytes a transaction would add to the table. If <paramref name="rows"/> is omitted, replaced rows are not
     /// subtracted, so the result is an upper bound.

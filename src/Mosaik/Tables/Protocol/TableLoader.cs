@@ -89,7 +89,7 @@ internal sealed class TableLoader(TableRows table, ulong maxRevision, LoadPipeli
         }
     }
 
-    private static bool NeedsScan(SecondaryIndex index) => index.Current.Count == 0; // the other indexes have loaded their saved keys
+    private static bool NeedsScan(SecondaryIndex index) => index.EntryCount == 0; // the other indexes have loaded their saved keys
 
     // Reads the format of SavedRows directly, because a SavedRow would copy each row once more.
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]

@@ -5,7 +5,7 @@ using Mosaik.Collections.Protocol;
 namespace Mosaik.Tables.Protocol;
 
 // Removes ranges of keys (docs/protocol/tables.md#ranges). A large range is detached from the tree without visiting its rows. Detached rows
-// are not part of the replicated state. They remain in the heap estimate and in the expiration index until they are reclaimed, which each
+// are not part of the replicated state. They remain in the heap estimate and in the indexes until they are reclaimed, which each
 // replica does at its own pace. No result of a command may therefore depend on them.
 internal sealed partial class TableRows
 {
@@ -60,6 +60,8 @@ internal sealed partial class TableRows
     /// <summary>Releases the memory of up to <paramref name="maxRows"/> detached rows.</summary>
     public void Reclaim(int maxRows)
     {
+        foreach (var index in Indexes) // an index never has more removed rows than the table
+            index.Reclaim(maxRows);
         while (maxRows > 0 && _detachedRanges.TryPeek(out var range))
         {
             var rows = range.DetachRange(0, Math.Min(maxRows, range.Count));

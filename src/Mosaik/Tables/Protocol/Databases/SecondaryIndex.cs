@@ -9,12 +9,8 @@ namespace Mosaik.Tables.Protocol.Databases;
 /// Maintains the entries of an index (docs/protocol/databases.md#indexes). Exactly the rows before <see cref="Cursor"/> have entries, so a replica
 /// that loads a snapshot can rebuild the same entries.
 /// </summary>
-internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table)
+internal sealed partial class SecondaryIndex(IndexDefinition definition, TableRows table)
 {
-    // Removing one entry takes about as long as copying this many entries to a new tree.
-    private const int CopiesPerRemoval = 16;
-    private const int CopyBatchSize = 256;
-
     private readonly TreeEditor<StoredItem> _entries = new();
     private long _entryBytes;
     private int _invalidCount;
@@ -35,27 +31,40 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
 
     public bool AwaitsEnforcement => definition.IsUnique && !IsEnforced;
 
-    /// <summary>The entries in key order. The view is valid until the next change.</summary>
-    public Tree<StoredItem> Current => _entries.Current;
+    /// <summary>The number of the table's rows that have entries.</summary>
+    public int EntryCount => _entries.Count - _removedRows.Count;
 
     // Includes the entries that have yet to be built, so that the quota does not give their memory to other writes.
     public long HeapBytes => Cursor is null
         ? _entryBytes
-        : _entryBytes + ((table.Count - _entries.Count) * (_entries.Count == 0 ? IndexEntry.Overhead : _entryBytes / _entries.Count));
+        : _entryBytes + ((table.Count - EntryCount) * (_entries.Count == 0 ? IndexEntry.Overhead : _entryBytes / _entries.Count));
 
     // Freezing an incomplete tree would double the build time, because the next step would copy a leaf for nearly every entry that it adds.
     public IndexState Freeze()
     {
         FollowRows();
-        return _frozen ??= new(
-            definition, Cursor is null ? _entries.Freeze() : default, _entries.Count, Cursor is null, IsEnforced, _duplicateCount, _invalidCount, HeapBytes);
+        if (_removedRows.Count == 0)
+            (_view, _filter) = (null, null);
+        else
+            _view ??= new(FreezeStale(), _filter ??= new(definition));
+        return _frozen ??= new(definition, EntryCount, Cursor is null, IsEnforced, _duplicateCount, HeapBytes)
+        { Entries = Cursor is null && _view is null ? _entries.Freeze() : default, InvalidCount = _invalidCount, View = _view };
     }
 
     /// <summary>Lets loaded entries find their rows in the table's current state. The index must have followed every change of the table.</summary>
-    public void FollowRows() => _finder?.Follow(table.Freeze());
+    public void FollowRows() => _finder?.Follow(_removedRows.Freeze(), table.Freeze());
 
-    /// <summary>Returns the first row that has an index key, or null.</summary>
-    public TableItem? FindHolder(ReadOnlySpan<byte> key) => FindEntry(_entries.FindPosition(RowProbe.FromSortKey(key)), key)?.Row;
+    /// <summary>Returns the row that has a key in an enforced index, or null.</summary>
+    public TableItem? FindHolder(ReadOnlySpan<byte> key)
+    {
+        for (var position = _entries.FindPosition(RowProbe.FromSortKey(key)); FindEntry(position, key) is { } entry; position++)
+        {
+            if (_removedRows.Count == 0 || !Stale.IsRemoved(entry))
+                return entry.Row;
+        }
+
+        return null;
+    }
 
     /// <summary>Whether the build has reached a row.</summary>
     public bool Covers(ReadOnlySpan<byte> sortKey) => !(Cursor is not null && sortKey.SequenceCompareTo(Cursor) >= 0);
@@ -106,7 +115,9 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
     {
         if ((oldRow ?? newRow) is not { } row || !Covers(row.KeyBytes))
             return;
-        _frozen = null;
+        (_frozen, _view) = (null, null);
+        if (oldRow is null)
+            DeleteRemoved(row.KeyBytes);
         var hasSameKey = newRow is not null && !Add(newRow, oldRow);
         if (oldRow is not null && !hasSameKey)
             Remove(oldRow);
@@ -121,7 +132,7 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
         foreach (var row in rows.GetRange(start, maxRows))
             Add((TableItem)row);
         Cursor = rows.Count - start > maxRows ? rows[start + maxRows].KeyBytes.ToArray() : null;
-        _frozen = null;
+        (_frozen, _view) = (null, null);
         table.OnChanged?.Invoke();
     }
 
@@ -131,54 +142,16 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
         var isEnforced = definition.IsUnique && Cursor is null && _duplicateCount == 0 && table.Access != TableAccess.Filling;
         if (isEnforced == IsEnforced)
             return;
+        ReclaimAll(); // the entries of removed rows must not count as duplicates
         (IsEnforced, _frozen) = (isEnforced, null);
         table.OnChanged?.Invoke();
-    }
-
-    /// <summary>Removes the entries of consecutive rows that were cut out of the table.</summary>
-    public void RemoveRows(Tree<StoredItem> rows)
-    {
-        if (rows.Count < _entries.Count / CopiesPerRemoval)
-        {
-            foreach (var row in rows)
-                Update((TableItem)row, newRow: null);
-            FollowRows();
-            return;
-        }
-
-        var entries = table.Count == 0 ? default : _entries.Current;
-        ReadOnlySpan<byte> first = rows[0].KeyBytes, last = rows[rows.Count - 1].KeyBytes;
-        var hasLoadedEntries = _finder is not null && entries.Count > 0;
-        Clear();
-
-        // The removed entries keep the old finder, which no longer follows the table. That saves a search for each of their rows.
-        _finder = hasLoadedEntries ? new() : null;
-        FollowRows();
-        IndexEntry? previous = null;
-        var batch = new List<IndexEntry>(CopyBatchSize);
-        for (var start = 0; start < entries.Count; start += CopyBatchSize)
-        {
-            // The cast touches each entry. In a loop this short, the processor overlaps the cache misses.
-            batch.Clear();
-            foreach (var item in entries.GetRange(start, CopyBatchSize))
-                batch.Add((IndexEntry)item);
-            foreach (var entry in batch)
-            {
-                var rowKey = entry.RowKey;
-                if (rowKey.SequenceCompareTo(first) >= 0 && rowKey.SequenceCompareTo(last) <= 0)
-                    continue;
-                if (_finder is not null)
-                    entry.Bind(_finder);
-                _entries.Add(RowProbe.FromSortKey(entry.KeyBytes).Rank, entry);
-                CountAppended(entry, ref previous);
-            }
-        }
     }
 
     public void Clear()
     {
         _entries.Clear();
-        (_entryBytes, _invalidCount, _duplicateCount, _frozen, _finder) = (0, 0, 0, null, null);
+        _removedRows.Clear();
+        (_entryBytes, _invalidCount, _duplicateCount, _frozen, _finder, _view, _filter) = (0, 0, 0, null, null, null, null);
     }
 
     private void Load(PackedEntries.Builder builder)
@@ -225,12 +198,6 @@ internal sealed class SecondaryIndex(IndexDefinition definition, TableRows table
         _entryBytes += sign * entry.HeapBytes;
         _invalidCount += entry.KeyKind == IndexKeyKind.Invalid ? sign : 0;
         _duplicateCount += isDuplicate ? sign : 0;
-    }
-
-    private void CountAppended(IndexEntry entry, ref IndexEntry? previous)
-    {
-        Count(entry, 1, isDuplicate: MayCollide(entry) && previous is not null && previous.IndexKey.SequenceEqual(entry.IndexKey));
-        previous = entry;
     }
 
     private bool MayCollide(IndexEntry entry) => AwaitsEnforcement && entry.KeyKind == IndexKeyKind.Value;
