@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
@@ -54,7 +53,7 @@ public ref partial struct PostcardWriter
             _rentedBuffer = null;
             _buffer = default;
             _position = 0;
-            ArrayPool<byte>.Shared.Return(rentedBuffer);
+            EncodingBuffers.Pool.Return(rentedBuffer);
         }
     }
 
@@ -305,10 +304,10 @@ public ref partial struct PostcardWriter
         if (length > Array.MaxLength - _position)
             ThrowEncodeError("The encoded value does not fit into memory.");
         var size = Math.Max(Math.Max(_position + length, 256), (int)Math.Min(2L * _buffer.Length, Array.MaxLength));
-        var newBuffer = ArrayPool<byte>.Shared.Rent(size);
+        var newBuffer = EncodingBuffers.Pool.Rent(size);
         _buffer[.._position].CopyTo(newBuffer);
         if (_rentedBuffer is { } rentedBuffer)
-            ArrayPool<byte>.Shared.Return(rentedBuffer);
+            EncodingBuffers.Pool.Return(rentedBuffer);
         _rentedBuffer = newBuffer;
         _buffer = newBuffer;
     }

@@ -6,9 +6,11 @@ using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
 using Mosaik.Functions;
 using Mosaik.Groups;
+using Mosaik.Networking.Frames;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Streams;
+using Mosaik.Streams.Driver;
 using Mosaik.Testing;
 using PolyType;
 
@@ -67,6 +69,40 @@ public sealed partial class SizeLimitTests : IDisposable
             return true;
         }
     });
+
+    [Theory, InlineData("bytes"), InlineData("text"), InlineData("key"), InlineData("removed key")]
+    public void An_oversized_text_or_array_is_refused_before_it_is_encoded(string kind) => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync("shop", new() { Replicas = 1 });
+        var table = node.Collections.Table<string, string>("a");
+        var (codec, frames) = (DatumFormat.Json().GetCodec<byte[]>(), new FramePool());
+        var (bytes, text) = (new byte[5 << 20], new string('x', 5 << 20));
+        await table.SetAsync("a", "b");
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        var error = await Assert.ThrowsAnyAsync<MosaikException>(() => kind switch
+        {
+            "bytes" => Task.FromResult(frames.Encode(bytes, codec, maxBytes: 4 << 20)),
+            "text" => table.SetAsync("a", text).AsTask(),
+            "key" => table.SetAsync(text, "b").AsTask(),
+            _ => (Task)table.RemoveAsync(text).AsTask(),
+        });
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 1 << 20);
+        Assert.Contains("at least", error.Message, StringComparison.Ordinal);
+    });
+
+    // A pooled buffer would serve the second attempt without an allocation.
+    [Fact]
+    public void The_large_buffer_of_a_refused_value_does_not_stay_in_a_pool()
+    {
+        var (codec, report) = ((JsonDatumCodec<Report>)DatumFormat.Json().GetCodec<Report>(), new Report([new string('x', 3 << 20), new string('x', 3 << 20)]));
+        for (var attempt = 0; attempt < 2; attempt++)
+        {
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            Assert.Throws<OutputLimitException>(() => codec.Encode(report, maxBytes: 4 << 20));
+            Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 3 << 20, 32 << 20);
+        }
+    }
 
     [Theory, InlineData('x', 1), InlineData('<', 1), InlineData('я', 2)]
     public void A_stored_json_value_may_fill_its_limit_although_its_escapes_exceed_it(char character, int bytes)

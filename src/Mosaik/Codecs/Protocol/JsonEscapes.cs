@@ -1,9 +1,9 @@
-using System.Buffers;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization.Metadata;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Codecs.Protocol;
@@ -22,7 +22,7 @@ internal static class JsonEscapes
         ReadOnlySpan<byte> rest = json;
         if (rest.IndexOf(@"\u"u8) < 0)
             return json;
-        var output = ArrayPool<byte>.Shared.Rent(json.Length);
+        var output = EncodingBuffers.Pool.Rent(json.Length);
         var length = 0;
         while (!rest.IsEmpty)
         {
@@ -43,7 +43,7 @@ internal static class JsonEscapes
         }
 
         var result = length == json.Length ? json : output[..length];
-        ArrayPool<byte>.Shared.Return(output);
+        EncodingBuffers.Pool.Return(output);
         return result;
     }
 

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Runtime.InteropServices;
+using Mosaik.Postcard;
 
 namespace Mosaik.Networking.Frames;
 
@@ -21,7 +22,7 @@ internal sealed class FramePool(ArrayPool<byte>? largeBuffers = null, int maxFra
 
     private readonly Lock _lock = new();
     private readonly List<SharedFrame> _freeFrames = [];
-    private readonly ArrayPool<byte> _largeBuffers = largeBuffers ?? ArrayPool<byte>.Shared; // for messages that outgrow a frame's own buffer
+    private readonly ArrayPool<byte> _largeBuffers = largeBuffers ?? EncodingBuffers.Pool; // for messages that outgrow a frame's own buffer
 
     /// <summary>The process-wide pool, for messages that no single node owns.</summary>
     public static FramePool Shared { get; } = new();

@@ -16,7 +16,7 @@ internal sealed class FrameWriter(ArrayPool<byte>? pool = null) : IBufferWriter<
 
     private const int MinCapacity = 256;
 
-    private readonly ArrayPool<byte> _pool = pool ?? ArrayPool<byte>.Shared;
+    private readonly ArrayPool<byte> _pool = pool ?? EncodingBuffers.Pool;
     private byte[] _buffer = [];
     private int _end;
     private int _frameStart;

@@ -31,6 +31,7 @@ internal sealed class JsonOutput : IBufferWriter<byte>, IDisposable
     /// <exception cref="OutputLimitException">The value is longer than <paramref name="maxBytes"/>.</exception>
     public static byte[] ToArray<T>(T value, JsonTypeInfo<T> type, int maxBytes, bool countsEscapesAsOneByte = false)
     {
+        OutputLimitException.ThrowIfExceeded(GetMinimumBytes(value, type), maxBytes);
         using var output = Rent(maxBytes, countsEscapesAsOneByte, writeChunk: null);
         output.Serialize(value, type);
         output.ThrowIfExceeded(requestedBytes: 0);
@@ -66,6 +67,15 @@ internal sealed class JsonOutput : IBufferWriter<byte>, IDisposable
             ReplaceBuffer([]);
         Scratch = this;
     }
+
+    // The writer encodes a text or an array in one step, and its request for space reveals only a third of the size.
+    // The types of the converters are compared, because threads that race to create a built-in converter get different instances.
+    private static long GetMinimumBytes<T>(T value, JsonTypeInfo<T> type) => value switch
+    {
+        string text when type.Converter.GetType() == JsonMetadataServices.StringConverter.GetType() => text.Length,
+        byte[] bytes when type.Converter.GetType() == JsonMetadataServices.ByteArrayConverter.GetType() => bytes.Length * 4L / 3,
+        _ => 0,
+    };
 
     private static JsonOutput Rent(int maxBytes, bool countsEscapesAsOneByte, Action<ReadOnlySpan<byte>>? writeChunk)
     {
@@ -106,14 +116,14 @@ internal sealed class JsonOutput : IBufferWriter<byte>, IDisposable
         if (_buffer.Length - _length >= size)
             return;
         var capacity = Math.Max(Math.Max(MinBufferBytes, checked(_length + size)), (int)Math.Min(2L * _buffer.Length, Array.MaxLength));
-        ReplaceBuffer(ArrayPool<byte>.Shared.Rent(capacity));
+        ReplaceBuffer(EncodingBuffers.Pool.Rent(capacity));
     }
 
     private void ReplaceBuffer(byte[] buffer)
     {
         _buffer.AsSpan(0, _length).CopyTo(buffer);
         if (_buffer.Length > 0)
-            ArrayPool<byte>.Shared.Return(_buffer);
+            EncodingBuffers.Pool.Return(_buffer);
         _buffer = buffer;
     }
 

@@ -45,7 +45,7 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
     {
         if (key is null)
             throw new ArgumentNullException(nameof(key));
-        var bytes = CanonicalCodec<TKey>.Instance.Converter.Encode(in key);
+        var bytes = EncodeKey(key);
         if (OnLocalTime is not null && KeyEncoder.HasLocalTime(bytes))
             OnLocalTime();
         return KeyEncoder.EncodeBound(bytes);
@@ -100,12 +100,25 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
     public RowWrite EncodeRemoveOrTouch(WriteKind kind, TKey key, RowLifetime lifetime = default)
     {
         var sortKey = EncodeSortKey(key);
-        ValidateKeySize(CanonicalCodec<TKey>.Instance.Converter.Encode(in key).Length);
+        ValidateKeySize(EncodeKey(key).Length);
         return new RowWrite(kind, sortKey, [], lifetime.Kind, lifetime.Milliseconds);
     }
 
     public KeyNotFoundException CreateMissingRowException(TKey key) =>
         new($"The table {store:N} has no row with the key {key}. If the row may be missing, use TryGetValue or Find.");
+
+    // A key that is merely too long for a row is a valid bound of a range, and a lookup misses it.
+    private byte[] EncodeKey(TKey key)
+    {
+        try
+        {
+            return CanonicalCodec<TKey>.Instance.Converter.EncodeLimited(in key, TableLimits.MaxValueBytes);
+        }
+        catch (OutputLimitException error)
+        {
+            throw TableLimits.CreateException(store, error.MinimumBytes, TableLimits.MaxKeyBytes, "bytes in a key", "Use a hash of the key", "at least ");
+        }
+    }
 
     [SkipLocalsInit]
     private byte[] PreserveUnknownMembers(TableItem originalRow, byte[] replacement) =>
