@@ -23,7 +23,7 @@ public interface ISnapshotable
     internal ITypedState? TypedState => null;
 
     /// <summary>Takes a snapshot of the current state. The method can be an iterator, and can reuse a buffer.</summary>
-    /// <returns>The snapshot, in any number of chunks. A few large chunks are faster than many small ones.</returns>
+    /// <returns>The snapshot, in any number of chunks. A few large chunks are faster than many small ones, but a backup accepts at most 192 MiB per chunk.</returns>
     IEnumerable<ReadOnlyMemory<byte>> Save();
 
     /// <summary>Replaces the entire state with a snapshot. An exception stops the group on this node.</summary>
