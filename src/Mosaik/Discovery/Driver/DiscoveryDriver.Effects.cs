@@ -129,17 +129,22 @@ internal sealed partial class DiscoveryDriver
     }
 
     /// <summary>Signs the local entry 5 ms after its first unsigned change, so that a burst of changes produces one new version.</summary>
+    /// <remarks>Each version lists all groups, so a node that opens or closes many groups paces its versions. The traffic would otherwise be quadratic.</remarks>
     private void FlushLocalChangesIfDue(DiscoveryTime now)
     {
         if (_signingDeadline is null && Interlocked.Exchange(ref _localEntryChanged, 0) != 0)
-            _signingDeadline = now.Monotonic + LocalEntryDebounceDelay;
+            _signingDeadline = TimeMath.Max(now.Monotonic + LocalEntryDebounceDelay, ChangesManyGroups() ? _nextGroupChangeAt : TimeSpan.Zero);
         if (_signingDeadline is not { } deadline || now.Monotonic < deadline)
             return;
         _signingDeadline = null;
+        if (ChangesManyGroups())
+            _nextGroupChangeAt = now.Monotonic + (Local.Entry.Layout.Groups.Count * PacingPerGroup);
         // Clear the flag again, because the new signature also covers the changes that were made during the 5 ms window.
         Interlocked.Exchange(ref _localEntryChanged, 0);
         SignInBackground(() => Local.Sign(WallMs));
     }
+
+    private bool ChangesManyGroups() => Local.Entry.Layout.Groups.Count is > MaxUnpacedGroups and var count && count != _publishedEntry.Entry.Layout.Groups.Count;
 
     /// <summary>Signs the local entry in a background task, then publishes the result on the discovery loop.</summary>
     private void SignInBackground(Func<SignedPeerEntry> sign) => _tasks.Start(async () =>

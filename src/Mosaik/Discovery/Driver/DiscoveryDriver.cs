@@ -35,8 +35,9 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     private const int MailboxCapacity = 4096;
     private const int MaxInputsPerIteration = 64;
+    private const int MaxUnpacedGroups = 64;
 
-    private static readonly TimeSpan LocalEntryDebounceDelay = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan LocalEntryDebounceDelay = TimeSpan.FromMilliseconds(5), PacingPerGroup = TimeSpan.FromMilliseconds(1);
     private static readonly Tag EmptyTag = "";
 
     private readonly DiscoveryOptions _options;
@@ -52,6 +53,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     private CatalogState _state;
     private SignedPeerEntry _publishedEntry;
     private TimeSpan? _signingDeadline; // when the pending changes to the local entry are signed
+    private TimeSpan _nextGroupChangeAt; // the earliest time at which a version with another number of groups is signed
     private Task _loop = Task.CompletedTask;
     private int _localEntryChanged; // an interlocked flag
 

@@ -117,6 +117,8 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>Introduces this node to a peer that rejected it as unknown, by exchanging catalogs (lists of peer entries).</summary>
     public CatalogExchangeCoalescer CatalogExchanges { get; } = new();
 
+    public SharedMemberSync MemberSync { get; } = new();
+
     /// <summary>Sends the trace context of commands to other members; null if that is disabled.</summary>
     public TraceRecordSender? Traces { get; set; }
 

@@ -1,6 +1,7 @@
 using Mosaik.Discovery;
 using Mosaik.Discovery.Protocol.Catalog;
 using Mosaik.Discovery.Protocol.Entries;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
@@ -53,7 +54,9 @@ internal sealed partial class BondManager
     /// <summary>Sends a new version of the local peer entry to all members, and revalidates the local tickets.</summary>
     public void OnLocalEntryPublished()
     {
-        var localEntry = _context.Discovery.Me;
+        // Me signs the pending changes, which would defeat the pacing of a node that is opening many groups.
+        var hasManyGroups = _context.NodeContext.Definitions.Count > DefinitionRegistry.MaxUnbatchedGroups;
+        var localEntry = hasManyGroups ? _context.Discovery.Driver.PublishedEntry : _context.Discovery.Me;
         if (_isStopped || localEntry.Version == _localEntryVersion)
             return;
         _localEntryVersion = localEntry.Version;

@@ -1,5 +1,5 @@
 using Mosaik.Discovery.Protocol.Catalog;
-using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
@@ -13,8 +13,8 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// </remarks>
 internal sealed class MemberDiscoveryCheck(GroupContext context)
 {
-    private bool _isExchangeStarted;
-    private bool _isExchangeComplete;
+    private readonly long _earlierExchangeCount = context.NodeContext.MemberSync.Count;
+    private Completion<bool>? _exchange;
 
     /// <summary>When to check again if no event wakes the loop earlier.</summary>
     public TimeSpan? NextDeadline { get; private set; }
@@ -31,16 +31,8 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
             return false;
         if (catalog.SignedEntries.IsEmpty)
             return true; // there are no peers
-        if (!_isExchangeStarted)
-        {
-            _isExchangeStarted = true;
-            var discovery = context.Discovery.Driver;
-            // Pick the gossip neighbor with the lowest id, or any known peer if there is no neighbor.
-            var peer = discovery.Neighbors.DefaultIfEmpty(catalog.SignedEntries.Keys.First()).Min();
-            discovery.StartBackgroundTask(() => ExchangeCatalogsAsync(peer));
-        }
-
-        return Volatile.Read(ref _isExchangeComplete);
+        _exchange ??= JoinExchange(catalog);
+        return _exchange is not null && _exchange.TryGetResult(out var hasSucceeded) && hasSucceeded;
     }
 
     // Rust nodes have none of the .NET protocol extensions, and never join a group that requires a quorum.
@@ -49,17 +41,22 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
 
     // A direct exchange does not depend on the speed of gossip. If two nodes join concurrently and exchange catalogs with the same peer or
     // with each other, the node that exchanges later learns about the other node.
-    private async Task ExchangeCatalogsAsync(PeerId peer)
+    private Completion<bool>? JoinExchange(CatalogState catalog)
     {
-        try
+        // Pick the gossip neighbor with the lowest id, or any known peer if there is no neighbor.
+        var discovery = context.Discovery.Driver;
+        var peer = discovery.Neighbors.DefaultIfEmpty(catalog.SignedEntries.Keys.First()).Min();
+        if (context.NodeContext.MemberSync.TryJoin(context, peer, _earlierExchangeCount, out var retryAt) is not { } exchange)
         {
-            await context.Discovery.SyncIgnoringClockSkewAsync(peer, CancellationToken.None).ConfigureAwait(false);
-            Volatile.Write(ref _isExchangeComplete, true);
-            context.Loop.Wake();
+            NextDeadline = retryAt;
+            return null;
         }
-        catch (Exception error) when (error is MosaikException or OperationCanceledException)
+
+        discovery.StartBackgroundTask(async () =>
         {
-            // Discovery has logged the cause. The group bootstraps after its bootstrap delay instead.
-        }
+            if (await exchange.WaitAsync(CancellationToken.None).ConfigureAwait(false))
+                context.Loop.Wake();
+        });
+        return exchange;
     }
 }
