@@ -15,6 +15,7 @@ using Mosaik.Simulation.Discovery;
 using Mosaik.Simulation.Functions;
 using Mosaik.Simulation.Groups;
 using Mosaik.Simulation.Groups.Calm;
+using Mosaik.Simulation.Healing;
 using Mosaik.Simulation.Jobs;
 using Mosaik.Simulation.Journal;
 using Mosaik.Simulation.Machines;
@@ -55,6 +56,7 @@ internal static class Worlds
         SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter, SelectionWorldKind.CutOffVoter, SelectionWorldKind.PartlyConnectedVoter,
         new GroupMigrationsWorldKind(), new BestProducersWorldKind(), GroupScripts.Compaction, GroupScripts.SlowBond, StreamScripts.Stall,
         new ConvergenceWorld.Kind(), RaftWorldKind.Feed, new FirstMessageWorld.Kind(), new CyclesWorld.Kind(), new SharingWorldKind(),
+        new TransfersWorld.Kind(), new CutLinksWorld.Kind(),
         new SparseWorld(new ConvergenceWorld.Kind()), new SparseWorld(new DisastersWorldKind()), new SparseWorld(new DeploymentsWorldKind()),
         .. VariantWorld.Of(
             new DiscoveryWorldKind(null, isMixed: true), new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true),

@@ -128,8 +128,10 @@ public partial class Group<TCommand, TQuery, TResult>
     }
 
     /// <summary>Returns an error if this node's query layout is incompatible with that of the leader, which answers strong queries.</summary>
+    /// <remarks>A witness that stands in for the leader has the leader's layouts.</remarks>
     private MosaikDecodeException? GetQueryConflictError() =>
-        Leader is { } leader && _driver.Context.Layouts?.Members.FindQueryConflict(leader) is { } conflict
+        Leader is { } leader
+        && _driver.Context.Layouts?.Members.FindQueryConflict(_driver.Status.Current.Core.CutLink?.Witness ?? leader) is { } conflict
             ? new MosaikDecodeException($"the leader {leader:N} cannot answer strong queries of this node, because {conflict}", 0)
             : null;
 }

@@ -401,7 +401,7 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>Treats the partial arrival of a large response from the leader as a heartbeat.</summary>
     private void PollLeaderActivity()
     {
-        if (!_core.IsCatchingUp || _core.Leader is not { } leader || !_bonds.TryGet(leader, out var bond))
+        if (!_core.IsCatchingUp || _core.FollowedLeader is not { PeerId: var leader } || !_bonds.TryGet(leader, out var bond))
             return;
         var readAt = bond.LastReadTimestamp;
         if (readAt == _lastBytesFromLeaderAt)

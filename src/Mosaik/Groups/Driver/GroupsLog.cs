@@ -150,8 +150,9 @@ internal static partial class GroupsLog
     public static partial void LeaderIsSlow(ILogger logger, GroupId group, long milliseconds, PeerId successor);
 
     [LoggerMessage(4241, LogLevel.Warning,
-        "Group {Group:N}: the link between {Node:N} and {Peer:N} is cut, although {Witness:N} reaches both. One of the two leads, so calls fail on "
-        + "the other unless leadership can move to a voter that reaches both. Allow UDP between the two nodes, or configure a relay.")]
+        "Group {Group:N}: the link between {Node:N} and {Peer:N} is cut, although {Witness:N} reaches both. One of the two leads. If the other is a "
+        + "learner, a member that reaches both forwards its traffic. Otherwise its calls fail until leadership moves to a voter that reaches both. "
+        + "Allow UDP between the two nodes, or configure a relay.")]
     public static partial void LinkIsCut(ILogger logger, GroupId group, PeerId node, PeerId peer, PeerId witness);
 
     [LoggerMessage(4230, LogLevel.Information, "Group {Group:N}: the voter count was changed to {Voters} at {Index}.", EventName = "Resized")]

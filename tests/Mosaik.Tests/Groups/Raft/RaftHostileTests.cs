@@ -33,6 +33,17 @@ public sealed class RaftHostileTests
     [InlineData("050305018080808080800100")]
     public void Undecodable_messages(string hex) => AssertCloses(0, Convert.FromHexString(hex));
 
+    [Theory]
+    [InlineData("", true), InlineData("05", true), InlineData("ffffffffffffffff7f00", true), InlineData("0500", false)]
+    public void A_request_to_retain_entries_that_is_malformed_or_was_not_announced(string hex, bool isAnnounced)
+    {
+        var (sender, receiver) = (_cluster.Start("A"), _cluster.Start("B", static s => s with { InitialVoterCount = 3 }));
+        var effects = new RaftEffects();
+        receiver.Core.OnBondUp(1, sender.Member, true, false, receiver.Now, effects, isAnnounced ? BondTraits.RetainsOnRequest : BondTraits.None);
+        receiver.Core.Receive(sender.Peer, (byte[])[(byte)RaftMessageKind.Retain, .. Convert.FromHexString(hex)], receiver.Now, effects);
+        Assert.Equal((1L, CloseCode.ProtocolViolation), Assert.Single(effects.BondsToClose));
+    }
+
     [Fact]
     public void A_reversed_fetch_request() => AssertCloses(0, ReplayMessage.EncodeFetchRequest(LogRange.FromBounds(5, 2)));
 
@@ -147,7 +158,7 @@ public sealed class RaftHostileTests
         }
     }
 
-    private static byte[] Payload(SharedFrame frame)
+    internal static byte[] Payload(SharedFrame frame)
     {
         var message = frame.Payload[1..].ToArray();
         frame.Release();

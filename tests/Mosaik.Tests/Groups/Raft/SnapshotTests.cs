@@ -10,7 +10,7 @@ using Mosaik.Testing;
 namespace Mosaik.Tests.Groups.Raft;
 
 /// <summary>Catch-up from the retained log tail or from a snapshot.</summary>
-public sealed class SnapshotTests
+public sealed partial class SnapshotTests
 {
     private readonly RaftCluster _cluster = new() { ChecksState = false };
     private readonly Dictionary<string, Store> _stores = [];

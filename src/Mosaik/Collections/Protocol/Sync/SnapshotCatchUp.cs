@@ -67,10 +67,12 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         get
         {
             if (_pendingInstall is not null)
-                return Host.Now; // the comparison runs in slices, so continue immediately
+                return HasLeader ? Host.Now : TimeSpan.MaxValue; // the comparison runs in slices, so continue immediately
             return _selectedOffer is null ? _nextRequestAt : _ranges.GetNextDeadline(Host.Now);
         }
     }
+
+    public override LogIndex? SnapshotIndex => _selectedOffer?.LastIncluded.Index;
 
     public override void BufferMessage(in AppendEntries message)
     {
@@ -91,8 +93,8 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             return;
         if (_pendingInstall is not null)
         {
-            // The result can be ignored: installation fails only if a buffered entry conflicts with the voter configuration, and groups
-            // that merge have no voter configuration.
+            // The result can be ignored: installation fails only if a buffered entry conflicts with the voter configuration. That entry
+            // is not appended, so the leader sends it again, and the violation is reported then.
             _ = TryContinueInstall();
             return;
         }
@@ -295,7 +297,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     /// <summary>Runs one slice of the merge's comparison. After the last slice, installs the snapshot and the buffered entries.</summary>
     private bool TryContinueInstall()
     {
-        if (_selectedOffer is not { } offer || _pendingInstall is not { } pendingInstall || !pendingInstall.TryFinish())
+        if (!HasLeader || _selectedOffer is not { } offer || _pendingInstall is not { } pendingInstall || !pendingInstall.TryFinish())
             return true;
         _replica.MergeHistory?.OnSnapshotInstalling(Host, offer.LastIncluded, pendingInstall);
         _replica.Install(pendingInstall.Items, offer.LastIncluded, pendingInstall);

@@ -69,7 +69,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             case null:
                 return SyncMessageResult.Malformed;
             case SnapshotMessage.Request request:
-                if (host.IsLeader)
+                if (host.IsLeader || sender.WantsRelay)
                     HandleRequest(sender, request);
                 return SyncMessageResult.Handled;
             case SnapshotMessage.Fetch fetch:
@@ -153,6 +153,14 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             // alone would not show the requester that its entries are rolled back, because the snapshot may have a higher index.
             if (LogDivergence.FindDivergence(host, lastCommitted) is { } lastSharedEntry)
                 host.Send(sender.Peer, SnapshotMessage.CreateUnavailableFrame(lastSharedEntry));
+        }
+
+        // A member that only stands in for the leader cannot append the request, so it is the only source.
+        if (!host.IsLeader)
+        {
+            if (!host.TryDeferSnapshot(sender.Peer))
+                OfferCommittedState(sender);
+            return;
         }
 
         // The peer's previous request has not been committed yet. If commits need a fixed majority, they may be waiting for that very peer.

@@ -323,6 +323,8 @@ internal sealed partial class BondManager
         var capabilities = BondExtension.GetBaseline(_context.RequiresQuorum) | BondExtension.ToCapabilities(_observer.Traits);
         if (_context.ClockSampler is not null)
             capabilities |= BondExtension.ReportsClock;
+        if (_context.RequiresQuorum)
+            capabilities |= BondExtension.RetainsOnRequest;
         return FilterExtension(new BondExtension(capabilities, _role, _context.Incarnation)
         {
             StartId = _context.StartId, // distinguishes restarts with the same stored incarnation; null if none is stored

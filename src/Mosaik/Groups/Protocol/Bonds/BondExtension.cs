@@ -42,6 +42,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>The sender answers requests for its wall-clock time. Only groups that timestamp their commands or have a backup set this bit.</summary>
     public const ulong ReportsClock = 256;
 
+    /// <summary>The sender retains log entries for another member's snapshot transfer. Only groups with a quorum set this bit.</summary>
+    public const ulong RetainsOnRequest = 1 << 13;
+
     private const uint Version = 1;
     private const uint RoleTlv = 1;
     private const uint IncarnationTlv = 2;
@@ -83,7 +86,8 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
 
     /// <summary>The flags that the Raft core needs. A sender with a <see cref="StartId"/> has a data directory, so it is durable.</summary>
     public BondTraits Traits => (StartId is null ? BondTraits.None : BondTraits.Durable)
-        | MapCapability(IsNew, BondTraits.New) | MapCapability(BootstrapsEarly, BondTraits.BootstrapsEarly);
+        | MapCapability(IsNew, BondTraits.New) | MapCapability(BootstrapsEarly, BondTraits.BootstrapsEarly)
+        | MapCapability(RetainsOnRequest, BondTraits.RetainsOnRequest);
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
 

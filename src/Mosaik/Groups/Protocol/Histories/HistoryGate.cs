@@ -112,7 +112,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         }
         else if (!peer.IsHidden)
         {
-            core.Receive(from, message, now, effects);
+            core.Receive(from, message, now, effects, peer.Claim.Id);
             if (effects.ConflictingLeader is not null)
                 OnConflictingLeader(from, now, effects);
             else if (effects.IsStaleRestore && machine.CanReset)
@@ -145,7 +145,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             _servingSinceUnixMs = since;
         if (_servingSinceUnixMs != Claim.ServingSince)
             RefreshClaim(now, effects);
-        if (!core.CanVote && leader is not null)
+        if (!core.CanVote && leader is not null && !core.FollowsWitness)
             DetectSecondLeaderInTerm(leader.Member, now, effects);
     }
 

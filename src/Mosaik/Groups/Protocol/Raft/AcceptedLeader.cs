@@ -1,6 +1,8 @@
 using System.Runtime.InteropServices;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Placing;
 using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
@@ -8,11 +10,20 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// A follower's state for its leader in one term: whether their logs match, any running catch-up (a fetch of missing entries), and the
 /// next AppendEntries response.
 /// </summary>
-internal sealed class AcceptedLeader(GroupMember member, Term term)
+internal sealed class AcceptedLeader(GroupMember member, Term term, PeerId leaderId)
 {
     private (Response Response, TimeSpan At) _lastSentResponse;
 
+    /// <summary>The member that sends the leader's messages: the leader itself, or a witness that stands in for it.</summary>
     public GroupMember Member { get; } = member;
+
+    public PeerId LeaderId => leaderId;
+
+    /// <summary>The link that the witness bypasses, or null if <see cref="Member"/> is the leader.</summary>
+    public CutLink? CutLink { get; } = leaderId == member.PeerId ? null : new(leaderId, member.PeerId);
+
+    /// <summary>Whether the leader's own messages arrive again, while calls through the witness are pending.</summary>
+    public bool IsLinkRepaired { get; set; }
 
     public Term Term { get; } = term;
 

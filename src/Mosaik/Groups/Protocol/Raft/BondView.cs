@@ -39,6 +39,18 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// <inheritdoc cref="BondTraits.SharedHeartbeat"/>
     public bool HasSharedHeartbeat => (traits & BondTraits.SharedHeartbeat) != BondTraits.None;
 
+    /// <inheritdoc cref="BondTraits.RetainsOnRequest"/>
+    public bool RetainsOnRequest => (traits & BondTraits.RetainsOnRequest) != BondTraits.None;
+
+    /// <summary>In Majority mode, the history (the bootstrap, restore or recovery) to which the peer's last message belongs.</summary>
+    public UniqueId HistoryId { get; set; }
+
+    /// <summary>Whether the peer is a learner to which this node has offered to stand in for the leader (<see cref="LearnerRelay"/>).</summary>
+    public bool WantsRelay { get; set; }
+
+    /// <summary>Whether this learner has asked the peer to stand in for the leader. Only then may the peer send another member's AppendEntries.</summary>
+    public bool WasAskedToRelay { get; set; }
+
     public PeerLatency Latency => field ??= new();
 
     /// <summary>The peer's last pre-vote request, if this node ignored it because the leader still appeared to be alive.</summary>
@@ -95,7 +107,7 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// <summary>On the leader, whether this fed peer is quiescent, which it remains while the leader and the voters are awake.</summary>
     public bool IsResting { get; set; }
 
-    /// <summary>On the leader, the last time at which the peer confirmed that it receives the leader's messages.</summary>
+    /// <summary>On the leader or its stand-in, the last time at which the peer confirmed that it receives the leader's messages.</summary>
     public TimeSpan RespondedAt { get; set; }
 
     /// <summary>
@@ -150,4 +162,7 @@ internal enum BondTraits
 
     /// <summary>The connection has one heartbeat for all groups, which can replace Raft heartbeats and their responses.</summary>
     SharedHeartbeat = 8,
+
+    /// <summary>The peer understands <see cref="RaftMessageKind.Retain"/>.</summary>
+    RetainsOnRequest = 16,
 }

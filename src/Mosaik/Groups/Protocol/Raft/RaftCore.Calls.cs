@@ -185,11 +185,13 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    private bool OnActivateLevel(ReadOnlySpan<byte> message)
+    private bool OnActivateLevel(BondView bond, ReadOnlySpan<byte> message)
     {
         if (message is not [_, var level, ..] || level > _settings.MaxLevel)
             return false;
         _leadership?.ActivateFeatureLevel(level);
+        if (bond.WantsRelay && RelayedLeader is { } relayedLeader)
+            _step.Send(relayedLeader, RaftFrames.EncodeActivateLevel(level));
         return true;
     }
 

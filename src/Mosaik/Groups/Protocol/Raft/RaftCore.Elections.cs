@@ -220,6 +220,7 @@ internal sealed partial class RaftCore
         var progress = _quorum.CreateProgressTracker(election, _log.Last);
         _election = null;
         _preVote = null;
+        _leaderlessCatchUp = null;
         _leadership = new Leadership(_settings, _step, _bonds, _log, _pendingCalls, progress, _partitionTieBreak, _departure, _knownMembers, _term)
         {
             PlacementReview = _settings.IsMajorityMode ? new(_settings, _step, _bonds, progress, _latencySurvey) : null,
@@ -272,6 +273,7 @@ internal sealed partial class RaftCore
         _leadership?.StepDown();
         if (_log.Last.Index.IsZero)
             _bootstrapHistory.ClearLineage();     // a leader that wrote no entry has not bootstrapped the group
+        DetachCatchUp();
         _acceptedLeader?.StopFollowing();
         (_leadership, _election, _acceptedLeader) = (null, null, null);
         _preVote = null;

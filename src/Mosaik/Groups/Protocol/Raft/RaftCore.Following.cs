@@ -19,10 +19,26 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
+    private bool TryHandle(BondView bond, AppendEntries message, ReadOnlySpan<byte> bytes)
+    {
+        var isRelayed = message.Leader != bond.Peer;
+        if ((isRelayed && !bond.WasAskedToRelay) || !RaftWire.IsInRange(message.EndIndex) || !_log.IsWellFormed(message.Entries))
+            return false;
+        if ((isRelayed || FollowsWitness) && !TrySelectRoute(bond, message))
+            return true;
+
+        // Quiescence and a handover rely on the leader's own bond, which has its pulses and loses no acknowledgement.
+        if (isRelayed)
+            message = message with { Tail = default };
+        if (!OnAppendEntries(bond, message))
+            return false;
+        QuiesceOrWake(bond, message);
+        PassOnToLearners(bond, message, bytes);
+        return true;
+    }
+
     private bool OnAppendEntries(BondView bond, in AppendEntries message)
     {
-        if (message.Leader != bond.Peer || !RaftWire.IsInRange(message.EndIndex) || !_log.IsWellFormed(message.Entries))
-            return false;
         bond.HasLog |= !message.EndIndex.IsZero;
         if (message.Entries.Count == 0)
             bond.Side = message.Tail.Side; // after a partition, heartbeats report how many members were on the sender's side
@@ -106,14 +122,14 @@ internal sealed partial class RaftCore
             _electionTimer.OnVoterElected(); // resets the backoff for candidates from outside the voter set
         _quorum.OnLeaderAccepted();
         _earlyElection.Disable(); // it only speeds up the first election
-        _step.RaiseEvent(new RaftEvent.LeaderElected(bond.Peer, _term));
+        _step.RaiseEvent(new RaftEvent.LeaderElected(message.Leader, _term));
 
         // A follower may time out and then accept the same leader again in the same term. In that case, do not compare the logs again.
         var lacksCommittedEntries = _lastAcceptedLeader is { } last && last.Term == _term && last.Member == bond.Member
             ? last.LeaderLacksCommittedEntries
             : !_settings.IsMajorityMode && message.EndIndex < _log.Committed.Index;
         return _acceptedLeader = _lastAcceptedLeader =
-            new AcceptedLeader(bond.Member, _term) { LeaderLacksCommittedEntries = lacksCommittedEntries };
+            new AcceptedLeader(bond.Member, _term, message.Leader) { LeaderLacksCommittedEntries = lacksCommittedEntries };
     }
 
     // Protects committed entries. A leader is rejected if it was on the smaller side of a healed partition. If the sides do not decide, it is
@@ -141,7 +157,7 @@ internal sealed partial class RaftCore
     {
         if (!NeedsSnapshot && MatchesPreviousEntry(message, leader, bond))
         {
-            leader.CatchUp = null;
+            leader.CatchUp = _leaderlessCatchUp = null;
             return TryAppendEntries(leader, bond, message);
         }
 
@@ -177,7 +193,7 @@ internal sealed partial class RaftCore
         // count this member toward the quorum, because separately bootstrapped logs that end at the same position look equal in an election.
         if (!_settings.IsMajorityMode && usesSnapshots)
             leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Abstained);
-        leader.CatchUp = _syncScheme.CreateCatchUp(this, bond, message);
+        leader.CatchUp = ResumeOrCreateCatchUp(bond, message);
         leader.CatchUp.Advance(_step.Now);
     }
 
@@ -324,7 +340,7 @@ internal sealed partial class RaftCore
         leader.IsLogVerified = false;    // go offline, because calls cannot reach the leader until it reconnects or is replaced
         if (leader.CatchUp is null)
             return;
-        leader.CatchUp = null;
+        DetachCatchUp();
         if (bond.SupportsExtensions)
             return;
 

@@ -37,7 +37,7 @@ internal sealed partial class RaftCore
 
         // Only an idle leader, or a follower that is not catching up, may be quiescent (pause the group's own heartbeats).
         Invariant.Holds(!IsQuiescent || (_leadership?.QueuedCount == 0 && _log.Committed == _log.Last) || _acceptedLeader is { CatchUp: null });
-        Invariant.Holds(CatchUp is null || _acceptedLeader is { IsLogVerified: false });
+        Invariant.Holds(CatchUp is null || (_leadership is null && _acceptedLeader is not { IsLogVerified: true }));
 
         // Commits wait in the backlog only while the role lasts in which they were learned, and never during a catch-up.
         Invariant.Holds(KnownCommit == Committed || _leadership is not null || _acceptedLeader is { CatchUp: null });

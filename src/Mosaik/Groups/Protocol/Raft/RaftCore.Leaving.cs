@@ -14,8 +14,11 @@ internal sealed partial class RaftCore
 {
     public DeparturePhase Departure => _departure.Phase;
 
-    /// <summary>Whether a leadership transfer or the activation of the required feature level is in progress. The driver delays new calls until this is false.</summary>
-    public bool ShouldPauseCalls => _callsAcrossLeaderTransfer.Term is not null || AwaitsSuccessor || AwaitsRequiredLevel;
+    /// <summary>
+    /// Whether a leadership transfer, the activation of the required feature level, or the return to a repaired link is in progress. The driver
+    /// delays new calls until this is false.
+    /// </summary>
+    public bool ShouldPauseCalls => _callsAcrossLeaderTransfer.Term is not null || AwaitsSuccessor || AwaitsRequiredLevel || AwaitsRelayedCalls;
 
     /// <summary>Whether this node leads, and another member could take over.</summary>
     public bool HasSuccessor => _leadership is { HasSuccessor: true };

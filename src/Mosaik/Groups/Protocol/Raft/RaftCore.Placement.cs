@@ -28,7 +28,7 @@ internal sealed partial class RaftCore
     public bool ReviewPlacement(bool isServing, bool mayMove, Func<PeerId, TimeSpan?> estimateRoundTrip, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
-        _cutLinks.AskForLeader(mayAsk: isServing && LacksLeader && !IsAwaitingBootstrapTurn, hasLog: !_log.Last.Index.IsZero);
+        _cutLinks.AskForLeader(mayAsk: isServing && LacksLeader && !IsAwaitingBootstrapTurn, hasLog: !_log.Last.Index.IsZero, isLearner: !CanVote);
         var hasMoved = isServing && mayMove && TryBypassCutLink();
         PlacementStep? next = null;
         if (_leadership is { PlacementReview: { } review } leadership && now >= review.DueAt)
@@ -75,7 +75,8 @@ internal sealed partial class RaftCore
     }
 
     // A member that hears both its leader and a member without a leader tells each about the other. Only a voter can offer to take over,
-    // and not for a learner, which may be a distant reader or a tool that must not restart the leader-only services.
+    // and not for a learner, which may be a distant reader or a tool that must not restart the leader-only services. A learner follows the
+    // leader through the witness instead.
     private bool OnLatencyProbe(BondView bond, ReadOnlySpan<byte> message)
     {
         if (!_settings.IsMajorityMode || message is not [_, var flags, ..] || (flags & LatencySurvey.LeaderlessFlag) == 0)
@@ -86,6 +87,8 @@ internal sealed partial class RaftCore
         _step.Send(bond, (report with { Witness = (leader.Peer, _bonds.Count) }).Encode());
         if (bond.IsVoterOrStandby && IsCommittedVoter && IsInSync && MayCampaign && !_quorum.QuorumStatus.LacksQuorum)
             _step.Send(leader, (report with { Witness = (bond.Peer, _bonds.Count) }).Encode());
+        if ((flags & LatencySurvey.RelayFlag) != 0)
+            OfferToRelay(bond);
         return true;
     }
 

@@ -97,7 +97,12 @@ internal sealed partial class RaftCore : ICatchUpHost
             _log.CommitUpTo(committed.Index.Value, leadership.ProgressTracker);
     }
 
-    void ISyncHost.Resend(BondView to, LogCursor cursor) => _leadership?.Resend(to, cursor);
+    void ISyncHost.Resend(BondView to, LogCursor cursor)
+    {
+        _leadership?.Resend(to, cursor);
+        if (to.WantsRelay && RelayedLeader is { } leader)
+            _relay.CreateReplicator(leader, _term).Resend(to, cursor);
+    }
 
     LogCursor? ISyncHost.FindLastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? lastCommonEntry) =>
         _log.FindLastSurvivingEntry(snapshotCursor, lineage, lastCommonEntry);
@@ -146,7 +151,12 @@ internal sealed partial class RaftCore : ICatchUpHost
     private void OnCurrentTermResponse(BondView bond, in AppendEntriesResponse response)
     {
         if (_leadership is not { } leadership)
+        {
+            if (bond.WantsRelay)
+                _relay.OnResponse(bond);
             return;
+        }
+
         leadership.OnResponse(bond, response);
         var canReleaseEntries = _syncProvider.RetainedEntries?.OnResponse(bond.Peer, response.LastIndex, response.Tail.SnapshotBytes) ?? false;
         if (canReleaseEntries)

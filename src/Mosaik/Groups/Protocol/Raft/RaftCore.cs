@@ -112,6 +112,7 @@ internal sealed partial class RaftCore
         _earlyElection = new EarlyElection(settings, _step, _bonds, machine, _quorum);
         _syncProvider = _syncScheme.CreateProvider(this);
         _partitionTieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _bootstrapHistory, _syncProvider);
+        _relay = new(settings, _step, _bonds, _log, _partitionTieBreak);
         _verifier = new(this, _step, _log, machine);
         Mesh = new(settings, _step, _bonds, _log.Configs);
     }
@@ -131,9 +132,9 @@ internal sealed partial class RaftCore
     public Term Term => _term;
 
     /// <summary>The known leader: this node, or the accepted sender of AppendEntries.</summary>
-    public PeerId? Leader => _leadership is not null ? _settings.LocalId : _acceptedLeader?.Member.PeerId;
+    public PeerId? Leader => _leadership is not null ? _settings.LocalId : _acceptedLeader?.LeaderId;
 
-    /// <summary>The leader that this node follows; null unless this node is a follower.</summary>
+    /// <summary>The leader that this node follows, or the witness that stands in for it; null unless this node is a follower.</summary>
     public GroupMember? FollowedLeader => _acceptedLeader?.Member;
 
     /// <summary>Whether <see cref="IsInSync"/> is true and the voter set has not shrunk below a majority of its target size.</summary>
@@ -182,7 +183,7 @@ internal sealed partial class RaftCore
         LastLogEntry = _log.Last,
         DivergedAt = DivergedAt,
         Verdict = _verifier.Verdict,
-        CutLink = LacksLeader ? _cutLinks.Current : null,
+        CutLink = LacksLeader ? _cutLinks.Current : _acceptedLeader?.CutLink,
     };
 
     /// <summary>The id of the bootstrap that wrote the entries of term 1; null if there are none, or the id is unknown.</summary>
@@ -190,7 +191,7 @@ internal sealed partial class RaftCore
 
     public bool IsCatchingUp => CatchUp is not null;
 
-    public CatchUp? CatchUp => _acceptedLeader?.CatchUp;
+    public CatchUp? CatchUp => _acceptedLeader?.CatchUp ?? LeaderlessCatchUp;
 
     public GroupMember? VotedFor => _votedFor;
 
@@ -232,7 +233,7 @@ internal sealed partial class RaftCore
             next = IsQuiescent || IsElectionTimerPaused ? TimeSpan.MaxValue : Min(next, _earlyElection.Deadline);
             next = Min(next, _pendingCalls.NextDeadline);
             next = Min(next, Min(_callsAcrossLeaderTransfer.Deadline, _departure.Deadline));
-            next = Min(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
+            next = Min(next, Min(CatchUp?.NextDeadline ?? TimeSpan.MaxValue, _relay.NextDeadline));
             next = Min(next, _staleCopyDetector.GetNextDeadline(_term));
             next = Min(next, Min(Mesh.NextDeadline, RequiredLevelDeadline));
             return Min(next, Min(_syncProvider.NextDeadline, _verifier.NextDeadline));
@@ -307,12 +308,14 @@ internal sealed partial class RaftCore
 
     /// <summary>
     /// Handles a Raft message, which starts with its kind byte. If <see cref="RaftWire.IsRetained"/> is true, the core keeps slices of
-    /// <paramref name="message"/>, and the caller must not reuse its buffer.
+    /// <paramref name="message"/>, and the caller must not reuse its buffer. <paramref name="historyId"/> is the sender's history.
     /// </summary>
-    public void Receive(PeerId peer, ReadOnlyMemory<byte> message, TimeSpan now, RaftEffects effects)
+    public void Receive(PeerId peer, ReadOnlyMemory<byte> message, TimeSpan now, RaftEffects effects, UniqueId historyId = default)
     {
         BeginInput(now, effects);
-        if (State != RaftState.Terminated && _bonds.Find(peer) is { } bond && !TryHandle(bond, message))
+        var bond = _bonds.Find(peer);
+        bond?.HistoryId = historyId;
+        if (State != RaftState.Terminated && bond is not null && !TryHandle(bond, message))
             _step.Effects.BondsToClose.Add((bond.Number, CloseCode.ProtocolViolation));
         EndInput();
     }
@@ -343,6 +346,7 @@ internal sealed partial class RaftCore
                 StepDownAsNonVoter();
             TransferAfterOwnRemoval();
             FlushResponse();
+            UpdateTransfer();
             AdvanceTransferAndDeparture();
             _latencySurvey.Flushes.Update(_log.Last.Index, _log.DurableIndex, now);
             _cutLinks.Update(LacksLeader);
@@ -376,6 +380,8 @@ internal sealed partial class RaftCore
         _syncProvider.Advance(_step.Now);
         CatchUp?.Advance(_step.Now);
         _verifier.Advance();
+        if (_step.Now >= _relay.NextDeadline)
+            _relay.Advance(RelayedLeader, _term);
     }
 
     /// <summary>Handles a message. This method and all message handlers return false only on a protocol violation.</summary>
@@ -390,7 +396,7 @@ internal sealed partial class RaftCore
         return kind switch
         {
             RaftMessageKind.AppendEntries =>
-                AppendEntries.TryRead(message, bond.SupportsExtensions, out var entries, _syncScheme.RetainsMessages) && TryHandle(bond, entries),
+                AppendEntries.TryRead(message, bond.SupportsExtensions, out var entries, _syncScheme.RetainsMessages) && TryHandle(bond, entries, message.Span),
             RaftMessageKind.AppendEntriesResponse =>
                 AppendEntriesResponse.TryRead(message.Span, bond.SupportsExtensions, out var response)
                 && OnAppendEntriesResponse(bond, response),
@@ -400,9 +406,9 @@ internal sealed partial class RaftCore
                 RequestVoteResponse.TryRead(message.Span, bond.SupportsExtensions, out var vote)
                 && OnRequestVoteResponse(bond, vote),
             RaftMessageKind.Forward =>
-                ForwardMessage.Read(message, bond.SupportsExtensions) is { } forward && OnForwardMessage(bond, forward),
+                ForwardMessage.Read(message, bond.SupportsExtensions) is { } forward && TryHandle(bond, forward, message.Span),
             RaftMessageKind.StateSync => OnStateSync(bond, message),
-            RaftMessageKind.ActivateLevel => OnActivateLevel(message.Span), // switches to a newer version of the state machine's behavior
+            RaftMessageKind.ActivateLevel => OnActivateLevel(bond, message.Span), // switches to a newer version of the state machine's behavior
             RaftMessageKind.Seal => OnSealRequest(bond, message.Span), // a sealed group is read-only for a migration
             RaftMessageKind.DurableWatermark => _staleCopyDetector.TryReceive(bond, message.Span, _term),
             RaftMessageKind.Wake => OnWake(bond),
@@ -412,17 +418,10 @@ internal sealed partial class RaftCore
             RaftMessageKind.LatencyReport => OnLatencyReport(bond, message.Span),
             RaftMessageKind.MemberList => Mesh.TryReceiveList(bond, message.Span[1..]),
             RaftMessageKind.Spare => Mesh.TryReceiveSpare(bond, message.Span[1..]),
+            RaftMessageKind.Retain => OnRetain(bond, message.Span[1..]),
             RaftMessageKind.PreVote or RaftMessageKind.PreVoteGranted => TryHandlePreVote(bond, kind, message.Span),
             _ => false,
         };
-    }
-
-    private bool TryHandle(BondView bond, in AppendEntries message)
-    {
-        if (!OnAppendEntries(bond, message))
-            return false;
-        QuiesceOrWake(bond, message);
-        return true;
     }
 
     private bool OnAppendEntriesResponse(BondView bond, in AppendEntriesResponse response)
@@ -472,6 +471,7 @@ internal sealed partial class RaftCore
         _syncProvider.OnBondDown(bond); // must run before the leader discards the peer's match index
         _leadership?.OnBondDown(bond);
         _rustBatchLimit.OnBondDown(peer);
+        _relay.OnBondDown(bond);
         if (_acceptedLeader is { } leader && leader.Member.PeerId == peer)
             OnLeaderDisconnected(leader, bond);
         CatchUp?.OnBondDown(bond);

@@ -79,7 +79,7 @@ internal readonly record struct RaftStatus
     /// <summary>In Majority mode, how many voters are present, and how many a quorum needs.</summary>
     public QuorumStatus QuorumStatus { get; init; }
 
-    /// <summary>Set if this node cannot reach the leader that another member follows.</summary>
+    /// <summary>Set if this node cannot reach the leader that another member follows. A learner can be online through that member.</summary>
     public Placing.CutLink? CutLink { get; init; }
 
     /// <summary>Whether the local log is empty but a connected member is known to have entries.</summary>

@@ -55,7 +55,7 @@ internal static class ReadinessRule
             return ComponentReadiness.NotReady("does not admit this node, because the node has no valid ticket");
         if (status is { AwaitsBackup: true, Leader: null }) // the group may not start until the backup has been checked or restored
             return ComponentReadiness.NotReady($"has no data: {status.BootstrapBlocker}");
-        if (status.CutLink is var (leader, witness))
+        if (status is { IsOnline: false, CutLink: var (leader, witness) })
             return ComponentReadiness.NotReady($"is led by {leader:N}, but the link between this node and that leader is cut: {witness:N} reaches both");
         if (!status.IsOnline)
         {

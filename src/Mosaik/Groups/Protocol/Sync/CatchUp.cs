@@ -7,21 +7,26 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <summary>
 /// One attempt by a Raft follower to catch up with its leader. A subclass fetches the missing entries or a snapshot. Meanwhile this class
 /// buffers the leader's new entries, which are appended at the end. The attempt is discarded when the term, the leader or the connection to
-/// the leader changes. A <i>bond</i> is the connection to another member, and the <i>host</i> is the follower that runs the attempt.
+/// the leader changes, unless the group has a quorum and <see cref="CanOutliveLeader"/> is true.
+/// A <i>bond</i> is the connection to another member, and the <i>host</i> is the follower that runs the attempt.
 /// </summary>
 internal abstract class CatchUp
 {
+    private readonly UniqueId _historyId;
+    private readonly long _bufferLimit;
+
     /// <summary>Starts an attempt. <paramref name="first"/> is the leader's message that the follower could not append.</summary>
     protected CatchUp(ICatchUpHost host, BondView leader, in AppendEntries first, long maxBufferedBytes)
     {
         Host = host;
         Leader = leader;
         LeaderLineage = first.Tail.Lineage;
+        _historyId = leader.HistoryId;
 
         // The buffer drops entries when it is full, and a process with a small heap uses a smaller buffer. That is unsafe with a leader
         // without protocol extensions (the Rust implementation), which never resends dropped entries.
-        var bufferLimit = leader.SupportsExtensions ? Math.Min(maxBufferedBytes, host.Settings.Heap.MaxBufferBytes) : maxBufferedBytes;
-        MessageBuffer = new CatchUpBuffer(bufferLimit);
+        _bufferLimit = leader.SupportsExtensions ? Math.Min(maxBufferedBytes, host.Settings.Heap.MaxBufferBytes) : maxBufferedBytes;
+        MessageBuffer = new CatchUpBuffer(_bufferLimit);
         MessageBuffer.Add(first);
     }
 
@@ -34,11 +39,21 @@ internal abstract class CatchUp
     /// <summary>The snapshot that is being received, if the journal may save its chunks as they are.</summary>
     public IncomingSnapshot? Incoming { get; protected set; }
 
-    public CatchUpBuffer MessageBuffer { get; }
+    /// <summary>The last entry of the snapshot that is being received, or null.</summary>
+    public virtual LogIndex? SnapshotIndex => null;
+
+    /// <summary>Whether the attempt has made progress that the next leader of a group with a quorum cannot invalidate.</summary>
+    public virtual bool CanOutliveLeader => SnapshotIndex is not null;
+
+    public CatchUpBuffer MessageBuffer { get; private set; }
 
     protected ICatchUpHost Host { get; }
 
-    protected BondView Leader { get; }
+    /// <summary>The current leader or, while <see cref="HasLeader"/> is false, the last one.</summary>
+    protected BondView Leader { get; private set; }
+
+    /// <summary>False between two leaders. A download then continues, but the log and the state machine must not be replaced.</summary>
+    protected bool HasLeader { get; private set; } = true;
 
     /// <summary>The id of the leader's log, from the leader's latest message. Logs that were bootstrapped separately have different ids.</summary>
     protected UniqueId? LeaderLineage { get; private set; }
@@ -59,12 +74,31 @@ internal abstract class CatchUp
         MessageBuffer.Add(message);
     }
 
+    public void OnLeaderLost() => HasLeader = false;
+
+    /// <summary>Continues under the next leader. Returns false if that leader has another history, which may lack the snapshot's entries.</summary>
+    public bool TryResume(BondView leader, in AppendEntries first)
+    {
+        if (leader.HistoryId != _historyId)
+            return false;
+        var formerLeaderCommit = MessageBuffer.LeaderCommit;
+        (Leader, HasLeader, MessageBuffer) = (leader, true, new CatchUpBuffer(_bufferLimit));
+        MessageBuffer.Add(first);
+        OnResumed(formerLeaderCommit);
+        return true;
+    }
+
     public virtual void OnBondUp(BondView bond)
     {
     }
 
-    /// <summary>Handles a lost connection to a member other than the leader.</summary>
+    /// <summary>Handles a lost connection to a member other than the current leader.</summary>
     public abstract void OnBondDown(BondView bond);
+
+    /// <summary>Called when the next leader has taken over. The former leader had committed the entries up to the given index.</summary>
+    protected virtual void OnResumed(LogIndex formerLeaderCommit)
+    {
+    }
 
     /// <summary>Removes the entries from an index onward. Ends the attempt and returns false if the group cannot continue.</summary>
     protected bool TryTruncate(ulong from)

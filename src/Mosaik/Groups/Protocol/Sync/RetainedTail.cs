@@ -5,7 +5,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <summary>
 /// Decides which committed entries log compaction must keep (docs/protocol/groups.md#retention-during-a-catch-up). Every member keeps a
 /// fixed-size tail for peers that were briefly disconnected. The leader also keeps a <i>hold</i> for each member that is catching up: older
-/// entries that the member still lacks are retained, as long as their size stays within the member's allowance.
+/// entries that the member still lacks are retained, as long as their size stays within the member's allowance. During a snapshot transfer,
+/// the member asks every possible successor of the leader for a hold too.
 /// </summary>
 /// <param name="host">The group.</param>
 /// <param name="maxEntries">The maximum number of entries in the fixed tail.</param>
@@ -107,11 +108,19 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
         return CanRelease();
     }
 
+    /// <summary>Keeps a hold whether or not this node leads. The index zero withdraws the request.</summary>
+    public void OnRetainRequest(PeerId member, LogIndex index, ulong snapshotBytes)
+    {
+        if (!index.IsZero)
+            OnResponse(member, index, snapshotBytes);
+        _holds.GetValueOrDefault(member)?.IsRequested = !index.IsZero;
+    }
+
     private void ExpireHolds()
     {
         foreach (var (member, hold) in _holds)
         {
-            if (!host.IsLeader || hold.ExpiresAt <= host.Now)
+            if (!(host.IsLeader || hold.IsRequested) || hold.ExpiresAt <= host.Now)
                 _holds.Remove(member);
         }
     }
@@ -147,5 +156,7 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
         public long SnapshotBytes { get; set; }
 
         public TimeSpan ExpiresAt { get; set; }
+
+        public bool IsRequested { get; set; }
     }
 }

@@ -18,7 +18,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <item>Fetch the remaining entries from the leader. Keep matching local entries, which may already count toward a quorum.</item>
 /// <item>Append the leader's messages that were buffered in the meantime.</item>
 /// </list>
-/// <para>After a timeout, the catch-up restarts at step 1, with another source if possible.</para>
+/// <para>After a timeout, the catch-up restarts at step 1, with another source if possible. In a group with a quorum, steps 3 and 4 continue
+/// under the next leader, which must confirm the snapshot again before it replaces the state.</para>
 /// <para>Both questions to the leader are a <c>CompareRequest</c>, and <c>IsSame</c> in the response means yes. Logs that were bootstrapped
 /// independently can have equal cursors, so the request also has the <i>lineage</i>: the id of the bootstrap that started the log.</para>
 /// </remarks>
@@ -49,6 +50,8 @@ internal sealed class StateCatchUp : CatchUp
     private StateMessage.Offer? _offer;
     private IStateFetch? _customFetch;
     private SnapshotLoad? _load; // null if the chunks are collected until the last one has arrived
+    private Queue<ReadOnlyMemory<byte>> _receivedChunks = []; // the complete snapshot, while it awaits a leader
+    private bool _isOfferConfirmed; // by the latest leader
     private bool _hasInvalidEntry;
 
     // If the logs have diverged, the leader sends an extra response before its "no" in step 1. That response has IsSame set, and its cursor
@@ -73,9 +76,15 @@ internal sealed class StateCatchUp : CatchUp
         ConfirmingSnapshot,
         ReceivingSnapshot,
         AwaitingCustomFetch,
+        AwaitingLeader,
     }
 
     public override TimeSpan NextDeadline => IsDone ? TimeSpan.MaxValue : _deadline;
+
+    public override LogIndex? SnapshotIndex =>
+        _phase is Phase.ReceivingSnapshot or Phase.AwaitingCustomFetch or Phase.AwaitingLeader ? _offer?.Cursor.Index : null;
+
+    public override bool CanOutliveLeader => base.CanOutliveLeader || _phase == Phase.FetchingEntries;
 
     private bool IsTransferActive => _phase is Phase.RequestingSnapshot or Phase.ConfirmingSnapshot or Phase.ReceivingSnapshot;
 
@@ -91,6 +100,12 @@ internal sealed class StateCatchUp : CatchUp
             return;
         if (_phase == Phase.AwaitingCustomFetch && TryPollCustomFetch(now))
             return;
+        if (_phase == Phase.AwaitingLeader)
+        {
+            LoadOnceConfirmed(_receivedChunks);
+            return;
+        }
+
         if (_phase is Phase.RequestingSnapshot or Phase.ReceivingSnapshot or Phase.AwaitingCustomFetch)
             _failedSources.Add(_source);
         StartComparison();
@@ -109,7 +124,7 @@ internal sealed class StateCatchUp : CatchUp
 
         switch (StateMessage.Read(message, Host.Settings.InitialVoterCount))
         {
-            case StateMessage.CompareResponse comparison when sender.Peer == Leader.Peer:
+            case StateMessage.CompareResponse comparison when sender.Peer == Leader.Peer && HasLeader:
                 OnCompareResponse(comparison);
                 break;
             case StateMessage.Offer offer when BelongsToTransfer(sender, offer.TransferId) && _phase == Phase.RequestingSnapshot:
@@ -140,6 +155,23 @@ internal sealed class StateCatchUp : CatchUp
         return !_hasInvalidEntry;
     }
 
+    protected override void OnResumed(LogIndex formerLeaderCommit)
+    {
+        _isOfferConfirmed = false;
+        if (_phase != Phase.FetchingEntries)
+        {
+            RequestConfirmation();
+            return;
+        }
+
+        // Every leader has the fetched entries that were committed.
+        var lastValidIndex = Math.Min(Math.Min(_nextIndex - 1, formerLeaderCommit.Value), Host.Log.Last.Index.Value);
+        FetchEntries(Math.Max(lastValidIndex, Host.Committed.Index.Value) + 1);
+    }
+
+    private void RequestConfirmation() =>
+        Host.Send(Leader.Peer, new StateMessage.CompareRequest(_offer!.Cursor, _offer.Lineage).ToFrame()); // _offer is set during a transfer
+
     private bool BelongsToTransfer(BondView sender, ulong id) => IsTransferActive && sender.Peer == _source && id == _transferId;
 
     private void OnRefused()
@@ -157,6 +189,7 @@ internal sealed class StateCatchUp : CatchUp
     private void StartComparison()
     {
         _chunks.Clear();
+        _receivedChunks.Clear();
         (_load, Incoming) = (null, null);
         SendRequest(Phase.Comparing, Leader.Peer, new StateMessage.CompareRequest(Host.Committed, Host.LineageToSend));
     }
@@ -185,6 +218,7 @@ internal sealed class StateCatchUp : CatchUp
                 return;
             }
 
+            _isOfferConfirmed = true;
             _chunksInFlight = 0;
             _largestChunkBytes = 0;
             SnapshotBytes = 0;
@@ -192,6 +226,14 @@ internal sealed class StateCatchUp : CatchUp
             if (_load is not null && Host.Settings.IsDurable)
                 Incoming = new(new(_offer.Cursor, _offer.Configuration, IsConsistent: true), Host.Settings.Heap.MaxBufferBytes);
             RequestChunks();
+        }
+        else if (SnapshotIndex is not null && !_isOfferConfirmed && response.Cursor == _offer?.Cursor)
+        {
+            _isOfferConfirmed = response.IsSame;
+            if (!response.IsSame)
+                StartComparison(); // the new leader has compacted the entries that follow the snapshot
+            else if (_phase == Phase.AwaitingLeader)
+                LoadSnapshot(_receivedChunks);
         }
     }
 
@@ -238,7 +280,7 @@ internal sealed class StateCatchUp : CatchUp
 
         if (_store is not IFetchingStore fetchingStore)
         {
-            LoadSnapshot(_chunks.Chunks);
+            LoadOnceConfirmed(_chunks.Chunks);
             return;
         }
 
@@ -251,13 +293,26 @@ internal sealed class StateCatchUp : CatchUp
     {
         var progress = _customFetch!.Poll(out var chunks); // _customFetch is set in this phase
         if (progress == FetchProgress.Done)
-            LoadSnapshot(new(chunks));
+            LoadOnceConfirmed(new(chunks));
         else
             _deadline = now + PollInterval;
 
         // A protocol violation can be reported only from Receive. If a buffered entry was invalid, restart, so that the leader's next
         // response triggers the report.
         return progress != FetchProgress.Failed && !_hasInvalidEntry;
+    }
+
+    private void LoadOnceConfirmed(Queue<ReadOnlyMemory<byte>> chunks)
+    {
+        if (HasLeader && _isOfferConfirmed)
+        {
+            LoadSnapshot(chunks);
+            return;
+        }
+
+        _receivedChunks = chunks;
+        EnterPhase(Phase.AwaitingLeader, ResponseTimeout);
+        RequestConfirmation();
     }
 
     private void LoadSnapshot(Queue<ReadOnlyMemory<byte>> chunks)
@@ -270,6 +325,7 @@ internal sealed class StateCatchUp : CatchUp
         Incoming?.IsLoaded = true;
         (_load, Incoming) = (null, null);
         _chunks.Clear();
+        _receivedChunks.Clear();
 
         // Find where the local log diverges from the snapshot, so that lost entries can be reported. A term history lists the last index
         // of each term, so comparing two histories gives the exact entry. Failing that, use an upper bound: the end of this node's
@@ -313,7 +369,7 @@ internal sealed class StateCatchUp : CatchUp
     {
         if (!Host.IsWellFormed(response.Entries))
             return false;
-        if (IsDone || _phase != Phase.FetchingEntries || sender.Peer != Leader.Peer)
+        if (IsDone || !HasLeader || _phase != Phase.FetchingEntries || sender.Peer != Leader.Peer)
             return true;
         if (response.Entries.Count == 0 || response.Range.Start.Value != _nextIndex || response.Range.Count != (ulong)response.Entries.Count)
         {

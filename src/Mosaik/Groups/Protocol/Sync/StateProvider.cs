@@ -56,7 +56,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
             case null:
                 return SyncMessageResult.Malformed;
             case StateMessage.CompareRequest compare:
-                if (host.IsLeader)
+                if (host.IsLeader || sender.WantsRelay)
                     OnCompareRequest(sender, compare);
                 return SyncMessageResult.Handled;
             case StateMessage.Request request:

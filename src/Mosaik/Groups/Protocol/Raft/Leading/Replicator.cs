@@ -18,6 +18,9 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     private ulong _announcedCommit = log.KnownCommit.Index.Value;
     private bool _isHeartbeatRequested;
 
+    /// <summary>The leader that the messages name. It is another member if this node stands in for that member.</summary>
+    public PeerId LeaderId { get; init; } = settings.LocalId;
+
     public TimeSpan NextHeartbeatAt { get; private set; }
 
     /// <summary>
@@ -178,6 +181,6 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
             IsResponseOptional = IsOnlyReplicating && !_isHeartbeatRequested,
             Side = entries.IsEmpty ? partitionTieBreak.DescribeLocalSide() : null,
         };
-        return RaftFrames.EncodeAppendEntries(term, settings.LocalId, previous, entries, bytes, log.KnownCommit.Index, extensionFields);
+        return RaftFrames.EncodeAppendEntries(term, LeaderId, previous, entries, bytes, log.KnownCommit.Index, extensionFields);
     }
 }

@@ -162,4 +162,7 @@ internal enum RaftMessageKind : byte
 
     /// <summary>Declares whether the sender needs this bond. Sent only to members that announce a release hash.</summary>
     Spare = 76,
+
+    /// <summary>Asks a member to retain the entries after a snapshot that the sender is receiving. Sent only to members that support it.</summary>
+    Retain = 77,
 }

@@ -28,14 +28,21 @@ internal sealed class CutLinkDetector(RaftSettings settings, StepContext step, B
     /// <summary>Called at the end of each step.</summary>
     public void Update(bool lacksLeader) => DueAt = _askAt = lacksLeader ? TimeMath.Min(_askAt, step.Now + AskInterval) : TimeSpan.MaxValue;
 
-    /// <summary>Asks the other members for their leader if that is due. Members that are about to bootstrap the group have none yet.</summary>
-    public void AskForLeader(bool mayAsk, bool hasLog)
+    /// <summary>
+    /// Asks the other members for their leader if that is due. Members that are about to bootstrap the group have none yet. A learner with a
+    /// confirmed cut also asks them to stand in for that leader.
+    /// </summary>
+    public void AskForLeader(bool mayAsk, bool hasLog, bool isLearner)
     {
         if (step.Now < _askAt)
             return;
         _askAt = step.Now + AskInterval;
+        var needsRelay = isLearner && Current is not null && _evidence.IsConfirmed;
         foreach (var bond in bonds.Where(bond => mayAsk && bond.IsVoterOrStandby && (hasLog || !bond.IsNew || step.Now - bond.EstablishedAt >= BootstrapTime)))
-            survey.SendFlag(bond, LatencySurvey.LeaderlessFlag);
+        {
+            bond.WasAskedToRelay |= needsRelay;
+            survey.SendFlag(bond, (byte)(LatencySurvey.LeaderlessFlag | (needsRelay ? LatencySurvey.RelayFlag : 0)));
+        }
     }
 
     /// <summary>Handles a report about a peer. Only the third confirms the cut, because a starting member bonds with one peer after another.</summary>

@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Protocol.Raft.Placing;
 /// </summary>
 internal sealed class LatencySurvey(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine)
 {
-    public const byte FromLeaderFlag = 1, SuccessorFlag = 2, LeaderlessFlag = 4;
+    public const byte FromLeaderFlag = 1, SuccessorFlag = 2, LeaderlessFlag = 4, RelayFlag = 8;
 
     private static readonly TimeSpan StepDownMemory = TimeSpan.FromMinutes(10), HoldTime = TimeSpan.FromSeconds(61), BondCountMemory = TimeSpan.FromSeconds(5);
 
