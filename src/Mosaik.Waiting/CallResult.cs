@@ -4,7 +4,7 @@ namespace Mosaik.Waiting;
 /// The result of a call, which its only caller awaits once. It needs one allocation and no lock, whereas a <see cref="Completion{T}"/> needs
 /// three allocations. The first of the result, an exception and the caller's cancellation wins.
 /// </summary>
-internal sealed class CallResult<T>(TaskScheduler scheduler) : WaitSource<T>(scheduler)
+internal class CallResult<T>(TaskScheduler scheduler) : WaitSource<T>(scheduler)
 {
     private bool _isCompleted;
 

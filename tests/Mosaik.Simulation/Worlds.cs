@@ -42,7 +42,7 @@ internal static class Worlds
         new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
             new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true), new ControlWorldKind(), new ClocksWorldKind(), new MigrationsWorldKind(),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
-        new BacklogsWorldKind(), new GroupsWorldKind(hasBacklogs: true),
+        new BacklogsWorldKind(), new GroupsWorldKind(hasBacklogs: true), new OverloadWorld.Kind(),
         new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true), new BacklogWorld.Kind(), new CancellationWorld.Kind(), new PublisherWorld.Kind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true), new HealthWorldKind(),
         BarrierScenarios.World, RestorePlanScenarios.World, RestoreCrossingScenarios.World, RestoreCommitScenarios.World, RestoreRolloutScenarios.World,

@@ -39,7 +39,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private protected CollectionReader(CollectionHandleContext handle)
     {
         _handle = handle;
-        _checkedWrites = handle.CreateCheck is { } createCheck ? new(this, handle.Collections.Context.Scheduler, createCheck) : null;
+        _checkedWrites = handle.CreateCheck is { } createCheck ? new(this, handle.Collections.Context, handle.Options.WriteTimeout, createCheck) : null;
         When = new CollectionWhen(Instance, handle.View);
     }
 
@@ -170,16 +170,16 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private protected ValueCodec<T> GetValueCodec<T>() => (ValueCodec<T>)View.Codec!; // a handle has the same value type as its instance
 
     /// <summary>Waits until the state contains every write acknowledged before the call.</summary>
-    internal ValueTask WaitUntilCurrentAsync(CancellationToken cancellationToken) => AwaitBarrierAsync(requiresOpenHandle: true, cancellationToken);
+    internal ValueTask WaitUntilCurrentAsync(CancellationToken cancellationToken) =>
+        AwaitBarrierAsync(requiresOpenHandle: true, _handle.Options.WriteTimeout, cancellationToken);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    internal async ValueTask AwaitBarrierAsync(bool requiresOpenHandle, CancellationToken cancellationToken)
+    internal async ValueTask AwaitBarrierAsync(bool requiresOpenHandle, TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (requiresOpenHandle)
             ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
         TransactionGuard.CheckRead(Instance.Group.Quota);
-        var timeout = _handle.Options.WriteTimeout;
         if (View.MigrationGate is { IsOpen: false } gate) // a migration is still filling the collection: queue a no-op to wait for it
             await gate.RunWhenOpenAsync(default(Unit), static () => default(ValueTask<Unit>), timeout, cancellationToken).ConfigureAwait(false);
         var instance = Instance;
@@ -189,7 +189,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         }
         catch (CollectionClosedException) when (instance.Successor is not null) // the reader has moved to its writers' group
         {
-            await AwaitBarrierAsync(requiresOpenHandle, cancellationToken).ConfigureAwait(false);
+            await AwaitBarrierAsync(requiresOpenHandle, timeout, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -332,7 +332,11 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands.ToArray());
         Exception? backlogError = _driver.CallQueue.BacklogBytes is > 0 and var backlogBytes ? QuotaPort.CheckBacklog(backlogBytes) : null;
         if ((backlogError ?? outbox?.CheckQuota(totalBytes) ?? (Exception?)GetUpgradePendingError(commands)) is not { } error)
-            return Submit(call, cancellationToken);
+        {
+            // The commands of a built-in data type that come this way are its own, such as acknowledgements and lease renewals.
+            return _driver.IsBuiltInMachine ? Submit(call, cancellationToken) : SubmitOrShed(call, cancellationToken);
+        }
+
         call.Fail(error);
         return call;
     }
@@ -343,7 +347,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     {
         ThrowIfDisposed();
         call.EnableRetries(retry, _groups.Context.Now, deduplicatedCall: null, cancellationToken);
-        return Submit(call, cancellationToken);
+        return SubmitOrShed(call, cancellationToken);
     }
 
     /// <summary>Starts the call's tracing span and queues the call for the driver. The caller must await the result with the same token.</summary>

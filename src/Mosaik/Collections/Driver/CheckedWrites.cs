@@ -1,4 +1,6 @@
 using Mosaik.Collections.Protocol;
+using Mosaik.Groups.Driver;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Driver;
@@ -8,13 +10,17 @@ namespace Mosaik.Collections.Driver;
 /// batch, which is checked against a state with all acknowledged writes. Thread-safe.
 /// </summary>
 /// <remarks>Each waiting write holds a reservation of the memory quota, which bounds the queue.</remarks>
-internal sealed class CheckedWrites(CollectionReader handle, TaskScheduler scheduler, Func<CollectionState, CommandCheck> createCheck)
+internal sealed class CheckedWrites(CollectionReader handle, GroupsContext context, TimeSpan timeout, Func<CollectionState, CommandCheck> createCheck)
 {
     private static readonly TimeSpan MaxDrainTime = TimeSpan.FromSeconds(2);
 
+    /// <summary>Writes whose deadlines are this close fail together. It also covers a timer that fires early.</summary>
+    private static readonly TimeSpan DeadlineTolerance = TimeSpan.FromMilliseconds(50);
+
     private readonly Lock _lock = new();
-    private List<Func<Task<CommandCheck>, Task>>? _waiting; // null while no batch runs
+    private Queue<(TimeSpan StartedAt, Func<Task<CommandCheck>, Task> Start)>? _waiting; // null while no batch runs
     private Completion? _idle;
+    private long _lastCommitTicks;
 
     /// <summary>Waits for the accepted writes. The wait is short, so that a missing quorum does not delay a shutdown.</summary>
     public async ValueTask DrainAsync(TimeProvider time)
@@ -24,7 +30,7 @@ internal sealed class CheckedWrites(CollectionReader handle, TaskScheduler sched
         {
             if (_waiting is null)
                 return;
-            idle = _idle ??= new(scheduler);
+            idle = _idle ??= new(context.Scheduler);
         }
 
         // A write that is still waiting reports its outcome to its own caller.
@@ -36,12 +42,12 @@ internal sealed class CheckedWrites(CollectionReader handle, TaskScheduler sched
     /// <exception cref="InvalidOperationException">The command would give a wrong result.</exception>
     public ValueTask<T> RunAsync<T>(ReadOnlyMemory<byte> command, Func<byte[], ValueTask<T>> submit, CancellationToken cancellationToken)
     {
-        var result = new Completion<T>(scheduler);
+        var result = new Completion<T>(context.Scheduler);
         lock (_lock)
         {
             if (_waiting is null)
-                _ = scheduler.StartApplicationCode(RunBatchesAsync); // never fails
-            (_waiting ??= []).Add(CompleteAsync);
+                _ = context.Scheduler.StartApplicationCode(RunBatchesAsync); // never fails
+            (_waiting ??= []).Enqueue((context.Now, CompleteAsync));
         }
 
         return result.WaitAsync(cancellationToken);
@@ -65,6 +71,7 @@ internal sealed class CheckedWrites(CollectionReader handle, TaskScheduler sched
             if ((await check.ConfigureAwait(false)).Prepare(command, out var prepared) is { } problem)
                 throw new InvalidOperationException($"The write to the collection {handle.StoreId:N} was refused. {problem}.");
             var outcome = await submit(prepared).ConfigureAwait(false);
+            Volatile.Write(ref _lastCommitTicks, context.Now.Ticks);
 
             // Another node can have written between the check and the commit. Only a check by the replicas could prevent that.
             return createCheck(handle.SharedInstance.PublishedState).Prepare(prepared, out _, isApplied: true) is { } conflict
@@ -75,30 +82,52 @@ internal sealed class CheckedWrites(CollectionReader handle, TaskScheduler sched
 
     private async Task RunBatchesAsync()
     {
-        while (TakeBatch() is { } batch)
+        while (PeekBatch() is var (count, oldestStart))
         {
             // Each write reports a failure to its own caller.
-            var check = CatchUpAsync();
+            var deadline = GetDeadline(oldestStart);
+            var check = CatchUpAsync(TimeMath.Max(deadline - context.Now, TimeSpan.Zero));
             await ((Task)check).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+            // If only the time of the oldest write has run out, the younger writes keep waiting.
+            var expiredBy = context.Now + DeadlineTolerance;
+            var hasTimedOut = check.Exception?.InnerException is CollectionOfflineException && deadline <= expiredBy;
+            var batch = TakeBatch(count, hasTimedOut ? expiredBy : TimeSpan.MaxValue);
             await Task.WhenAll(batch.ConvertAll(start => start(check))).ConfigureAwait(false);
         }
     }
 
-    private List<Func<Task<CommandCheck>, Task>>? TakeBatch()
+    // As for other writes, the time behind batches that commit does not count, but the time behind a stalled batch does.
+    private TimeSpan GetDeadline(TimeSpan startedAt) =>
+        TimeMath.Max(TimeMath.Max(startedAt, new TimeSpan(Volatile.Read(ref _lastCommitTicks))), handle.SharedInstance.Group.TimeoutsStartAt) + timeout;
+
+    private (int Count, TimeSpan OldestStart)? PeekBatch()
     {
         lock (_lock)
         {
-            var batch = _waiting is [_, ..] ? _waiting : null;
-            _waiting = batch is null ? null : [];
-            if (batch is null)
-                Interlocked.Exchange(ref _idle, value: null)?.TrySetResult();
-            return batch;
+            if (_waiting is { Count: > 0 })
+                return (_waiting.Count, _waiting.Peek().StartedAt);
+            _waiting = null;
+            Interlocked.Exchange(ref _idle, value: null)?.TrySetResult();
+            return null;
         }
     }
 
-    private async Task<CommandCheck> CatchUpAsync()
+    private List<Func<Task<CommandCheck>, Task>> TakeBatch(int count, TimeSpan maxDeadline)
     {
-        await handle.AwaitBarrierAsync(requiresOpenHandle: false, CancellationToken.None).ConfigureAwait(false);
+        List<Func<Task<CommandCheck>, Task>> batch = [];
+        lock (_lock)
+        {
+            while (batch.Count < count && _waiting is not null && GetDeadline(_waiting.Peek().StartedAt) <= maxDeadline)
+                batch.Add(_waiting.Dequeue().Start);
+        }
+
+        return batch;
+    }
+
+    private async Task<CommandCheck> CatchUpAsync(TimeSpan remainingTime)
+    {
+        await handle.AwaitBarrierAsync(requiresOpenHandle: false, remainingTime, CancellationToken.None).ConfigureAwait(false);
         return createCheck(handle.SharedInstance.State);
     }
 }

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Primitives;
 
 namespace Mosaik.Functions.Protocol;
@@ -18,9 +19,9 @@ internal sealed class CallQueue
 
     private readonly LinkedList<RoutedCall> _calls = [];
     private readonly TimeSpan[] _durations = new TimeSpan[SampleCount];
+    private readonly OverloadDetector _overload = new(); // permits shedding; more patient calls are exempt
     private (TimeSpan Usual, TimeSpan Needed)? _estimates;
     private (TimeSpan ExceededTimeout, long Cancellations) _backlog; // decides the order, until the queue is empty
-    private (TimeSpan Timeout, TimeSpan Until) _overload; // permits shedding; more patient calls are exempt
     private long _bytes, _durationCount, _waitedStreak;
 
     public IReadOnlyCollection<RoutedCall> Calls => _calls;
@@ -62,11 +63,11 @@ internal sealed class CallQueue
     /// <summary>Records a call that has timed out, was shed or was canceled, before it leaves the queue or its route.</summary>
     public void OnAbandoned(RoutedCall call, bool isCanceled, TimeSpan now)
     {
-        var hasWaitedTooLong = call.Route is null ? call == Oldest : call.SentAt - call.StartedAt > now - call.SentAt;
+        var hasWaitedTooLong = call.Route is null ? call == Oldest : OverloadDetector.HasWaitedTooLong(call.StartedAt, call.SentAt, now);
         if (isCanceled && (!hasWaitedTooLong || _calls.Count == 0 || ++_backlog.Cancellations < MinEvidence))
             return;
-        if ((hasWaitedTooLong || _calls.Count > 0) && (call.Timeout >= _overload.Timeout || now > _overload.Until))
-            _overload = (call.Timeout, now + call.Timeout);
+        if ((hasWaitedTooLong || _calls.Count > 0) && (call.Timeout >= _overload.Patience || !_overload.IsActive(now)))
+            _overload.Begin(call.Timeout, now);
         if (hasWaitedTooLong && _calls.Count > 0)
             _backlog.ExceededTimeout = TimeMath.Max(_backlog.ExceededTimeout, call.Timeout);
     }
@@ -77,10 +78,10 @@ internal sealed class CallQueue
         _estimates = null;
         _waitedStreak = call.SentAt > call.StartedAt ? _waitedStreak + 1 : 0;
         if (IsOverloaded(call) && call.HasWaitedLong(call.SentAt)) // the calls of other nodes may wait although this queue is empty
-            _overload.Until = TimeMath.Max(_overload.Until, now + call.Timeout);
+            _overload.Prolong(now + call.Timeout);
     }
 
-    private bool IsOverloaded(RoutedCall call) => call.Timeout <= _overload.Timeout && call.StartedAt <= _overload.Until;
+    private bool IsOverloaded(RoutedCall call) => call.Timeout <= _overload.Patience && _overload.IsActive(call.StartedAt);
 
     // A call always gets its attempt if it has hardly waited, or has never had that much time: its caller then expects it to be quicker.
     private bool LacksTime(RoutedCall call, TimeSpan now) => call.HasWaitedLong(now) && call.Deadline - now <= Durations.Needed && call.Timeout > Durations.Needed;

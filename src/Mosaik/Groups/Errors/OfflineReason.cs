@@ -58,4 +58,10 @@ public enum OfflineReason
 
     /// <summary>This node's disk is full or does not respond. The node rejoins the group by itself when the disk works again.</summary>
     DiskUnavailable,
+
+    /// <summary>
+    /// This node sheds load: writes arrive faster than the group commits them, and have been waiting until their callers canceled them. Nothing was
+    /// submitted. A write without a cancellation token never fails for this reason.
+    /// </summary>
+    Overloaded,
 }

@@ -61,12 +61,15 @@ internal sealed partial class JobDriver
 
         // A group that is awaiting replicas gets no leader until more are deployed. Fail immediately, unless the application has raised the timeout.
         var isWaitForLeaderPointless = Options.WriteTimeout <= RetrySettings.DefaultTimeout && Group.IsAwaitingReplicas;
+        var isSheddable = call.IsJob && Group.IsSheddable(call.Token);
         bool shouldWake;
         lock (SyncRoot)
         {
             ThrowIfClosed();
             if (isWaitForLeaderPointless)
                 throw CreateOfflineException(OfflineOutcome.NotSubmitted);
+            if (isSheddable && _session.MustRefuseJob(Context.Now))
+                throw Shed();
             if (!TryDeferUntilFeatureLevel(call)) // some calls must wait until the group has activated the newer command format
                 _session.Submit(call, Context.Now);
             _lastCall = call.Done;
@@ -111,6 +114,8 @@ internal sealed partial class JobDriver
     private sealed class Call(TaskScheduler scheduler, CancellationToken cancellationToken) : JobRequest
     {
         public Completion Done { get; } = new(scheduler);
+
+        public CancellationToken Token => cancellationToken;
 
         public bool IsBarrier => Control is { Verb: ControlVerb.Barrier } || Operation == RequestQueue.NoOpOperation;
 

@@ -56,7 +56,7 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
         var limit = GetSizeLimit(replica);
         var freeBytes = limit - replica.Bytes;
         var batchBytes = 0;
-        while (Requests is { BatchCount: < JobLimits.MaxBatchItems, NextRequest: { } request } && batchBytes < RequestQueue.MaxBatchBytes)
+        while (Requests.BatchCount < JobLimits.MaxBatchItems && batchBytes < RequestQueue.MaxBatchBytes && Requests.SkipCanceled() is { } request)
         {
             // A job needs more space in the queue than in the batch, because each subscribed consumer group counts as a copy.
             freeBytes -= replica.GetRequiredBytes(request.Job, request.Details.Type);
@@ -70,11 +70,12 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
     }
 
     /// <summary>Handles the queue's reply to the batch, which has one <see cref="JobReply"/> result code per request.</summary>
-    public void OnResults(Func<int, int> getReplyByBatchIndex, TimeSpan now)
+    public void OnResults(Func<int, int> getReplyByBatchIndex, TimeSpan sentAt, TimeSpan now)
     {
         if (Requests.BatchCount == 0)
             return;
         _retryAt = null;
+        Requests.OnBatchExecuted(sentAt, now);
         Requests.CompleteBatch((request, i) =>
         {
             var reply = getReplyByBatchIndex(i);

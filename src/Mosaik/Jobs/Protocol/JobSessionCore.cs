@@ -141,6 +141,9 @@ internal sealed partial class JobSessionCore
 
     public void Submit(JobRequest request, TimeSpan now) => _requests.Add(request, now);
 
+    /// <inheritdoc cref="RequestQueue.MustRefuseJob"/>
+    public bool MustRefuseJob(TimeSpan now) => _requests.MustRefuseJob(now);
+
     /// <summary>
     /// Starts and cancels handlers, fails the requests that have timed out, and returns the next deadline. Time before
     /// <paramref name="timeoutsStartAt"/> does not count toward a request's timeout.

@@ -29,6 +29,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
     public static readonly QueueOperation NoOpOperation = new(Verb.Remove, Name: "", Number: -1, Definition: "");
 
     private int _currentBufferIndex;
+    private TimeSpan _batchStartedAt;
     private (JobRequest Request, JobControl Control)[] _followUps = []; // those of the current batch, which then has no other controls
 
     public bool HasJobs => Array.Exists(JobBuffers, static buffer => buffer.Requests.WaitingCount > 0);
@@ -59,6 +60,9 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
             (request.Control is null ? Operations : Controls).Add(request);
     }
 
+    /// <summary>Whether a publisher's new job must be refused because of overload.</summary>
+    public bool MustRefuseJob(TimeSpan now) => JobBuffers[(int)JobOrigin.Publisher].Requests.MustRefuse(now);
+
     public TimeSpan GetNextSendTime(QueueReplicaCore replica) =>
         Operations.WaitingCount + Controls.WaitingCount > 0 ? TimeSpan.Zero : JobBuffers.Min(buffer => buffer.GetNextSendTime(replica));
 
@@ -68,6 +72,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
     /// </summary>
     public long StartBatch(QueueReplicaCore replica, TimeSpan now)
     {
+        _batchStartedAt = now;
         while (Operations is { BatchCount: < JobLimits.MaxBatchItems, WaitingCount: > 0 })
             Operations.MoveNextToBatch();
         for (var i = 0; i < JobBuffers.Length; i++)
@@ -118,7 +123,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
         }
 
         _followUps = [];
-        CurrentBuffer.OnResults(GetResult, now);
+        CurrentBuffer.OnResults(GetResult, _batchStartedAt, now);
         Operations.CompleteBatch((request, i) => request.TryComplete(GetResult(jobCount + i), completedRequests));
         Controls.CompleteBatch((request, i) => request.TryComplete(GetResult(jobCount + operationCount + i), completedRequests));
 
@@ -156,7 +161,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
     private void MoveControlsToBatch()
     {
         var bytes = 0;
-        while (bytes < MaxBatchBytes && Controls.BatchCount < JobLimits.MaxBatchItems && Controls.NextRequest is { } request)
+        while (bytes < MaxBatchBytes && Controls.BatchCount < JobLimits.MaxBatchItems && Controls.SkipCanceled() is { } request)
         {
             bytes += request.Bytes;
             Controls.MoveNextToBatch();

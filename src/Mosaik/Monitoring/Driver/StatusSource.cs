@@ -116,6 +116,7 @@ internal sealed class StatusSource(
     public IEnumerable<Finding> ReadFindings(TimeSpan hungJobThreshold) =>
     [
         .. groups.Drivers.OrderBy(static group => group.GroupId).Select(GroupFindings.Diagnose).OfType<Finding>(),
+        .. groups.Drivers.OrderBy(static group => group.GroupId).Select(GroupFindings.DiagnoseOverload).OfType<Finding>(),
         .. groups.Drivers.OrderBy(static group => group.GroupId).Select(group => GroupFindings.DiagnoseStates(group, FormatNames)).OfType<Finding>(),
         .. FindFullHeap(),
         .. readFunctions().Callers.Select(FunctionHealth.Diagnose).OfType<Finding>(),

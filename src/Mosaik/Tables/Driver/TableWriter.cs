@@ -86,8 +86,13 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
             StartedAt = Context.Now,
             Timeout = timeout,
         };
+
+        // A retry has been admitted before, and the proposals without writes are the table's own, or belong to reads.
+        var isSheddable = proposal is { Conflicts: 0, Marker: TurnMarker.None, Writes.Length: > 0 } && Group.IsSheddable(cancellationToken);
         lock (SyncRoot)
         {
+            if (isSheddable && Calls.MustRefuse(call.StartedAt, driver.IsDatabase ? GetLane(proposal) : 0))
+                return ValueTask.FromException<ulong?>(TranslateError(Shed()));
             var isFirstOfLane = !TryPause(call, marks) && AddToLane(call);
             if (IsClosed)
                 OnClosed();
@@ -172,6 +177,7 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
             lock (SyncRoot)
             {
                 Calls.PostponeTimeouts(startedAt + LastCommitLatency); // a commit is progress, so the waiting calls' timeouts restart
+                Calls.OnBatchExecuted(startedAt, startedAt + LastCommitLatency);
                 Calls.CompleteBatch((call, _) => Complete(call, reply is null ? 0 : call.ReadOutcome(reply)));
             }
         }
@@ -244,7 +250,7 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
         clearCall = null;
         _batchProposalCount = 0;
         long bytes = 0, rows = 0;
-        while (Calls.NextRequest is { } call && _batchProposalCount + call.ProposalsToSend.Length <= TableLimits.MaxBatchProposals)
+        while (Calls.SkipCanceled() is { } call && _batchProposalCount + call.ProposalsToSend.Length <= TableLimits.MaxBatchProposals)
         {
             if (call.Place?.IsBlocked() == true)
             {
@@ -265,7 +271,7 @@ internal sealed partial class TableWriter(TableDriver driver, CollectionInstance
             _order.Remove(call.CombinedProposal, call.Place);
             Calls.MoveNextToBatch();
             if (Calls.BatchCount == previousBatchCount)
-                continue; // the call was canceled, and has failed instead
+                continue; // the call has just been canceled, and has failed instead
             call.FirstProposalIndex = _batchProposalCount;
             _batchProposalCount += call.ProposalsToSend.Length;
         }

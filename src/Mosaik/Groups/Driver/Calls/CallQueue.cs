@@ -1,10 +1,11 @@
 using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Protocol.Calls;
 
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
 /// The FIFO queue of application calls to a group. The queue applies backpressure by limiting the number and size of commands in flight
-/// (submitted but not yet committed). Calls beyond the limits stay queued.
+/// (submitted but not yet committed). Calls beyond the limits stay queued, unless the <see cref="LoadShedder"/> refuses them.
 /// </summary>
 /// <remarks>
 /// Any thread may add calls. Only the group's loop dequeues and completes them. The loop can also pause commands, for example during a
@@ -32,11 +33,16 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
     /// <summary>An estimate of the heap that a waiting call and its caller use in addition to the commands.</summary>
     private const int CallOverheadBytes = 512;
 
+    /// <summary>The commands in flight can form a backlog within the limits too. A commit without a backlog takes less than this time.</summary>
+    private static readonly TimeSpan MaxCommitTime = TimeSpan.FromMilliseconds(500);
+
     private readonly Lock _lock = new();
+    private readonly LoadShedder _shedder = new();
     private readonly Queue<GroupCall> _calls = new();
     private Func<OfflineOutcome?, Exception>? _createClosedError;
     private long _inFlightCommands;
     private long _inFlightBytes;
+    private long _waitingCommands;
     private long _waitingBytes;
     private long _maxBytes = MaxBytes;
     private bool _areCommandsPaused;
@@ -92,6 +98,28 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
     /// <summary>Limits the bytes in flight to this member's share, because all members may write at the same time.</summary>
     public void SetPeerCount(int peerCount) => Volatile.Write(ref _maxBytes, Math.Clamp(MaxGroupBytes / (peerCount + 1), MinBytes, MaxBytes));
 
+    /// <summary>Whether a call that starts now would only wait until its caller gives up.</summary>
+    public bool MustRefuse(TimeSpan now)
+    {
+        lock (_lock)
+            return _shedder.MustRefuse(_waitingCommands + _inFlightCommands, now);
+    }
+
+    /// <summary>Reports the calls that have succeeded in one step to the load shedder.</summary>
+    public void OnExecuted(List<CommandCall> sheddableCalls, int otherCommands, TimeSpan now)
+    {
+        lock (_lock)
+        {
+            var isFull = _calls.TryPeek(out var next) && !HasCapacity(next);
+            _shedder.OnExecuted(otherCommands);
+            foreach (var call in sheddableCalls)
+            {
+                var hadBacklog = isFull || now - call.Result.StartedAt > MaxCommitTime;
+                _shedder.OnExecuted(call.CommandCount, call.Result.StartedAt, hadBacklog ? call.Result.Patience : null, now);
+            }
+        }
+    }
+
     /// <summary>Adds a call, or fails it if the queue no longer accepts calls.</summary>
     public void Add(GroupCall call)
     {
@@ -104,6 +132,7 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
             if (closedError is null)
             {
                 _calls.Enqueue(call);
+                _waitingCommands += call.CommandCount;
                 _waitingBytes += call.CommandBytes + CallOverheadBytes;
             }
         }
@@ -121,12 +150,11 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
             _areCommandsPaused = areCommandsPaused;
             while (batch.Count < maxCalls && _calls.TryPeek(out var call) && CanDequeue(call))
             {
-                // Commands that their callers have canceled would prolong an overload.
-                var isDropped = BacklogBytes > 0 && call is CommandCall { Result.IsCompleted: true };
                 _calls.Dequeue();
+                _waitingCommands -= call.CommandCount;
                 _waitingBytes -= call.CommandBytes + CallOverheadBytes;
-                if (isDropped)
-                    continue;
+                if (call is CommandCall { Result.IsCompleted: true })
+                    continue; // its caller has canceled it, and it would only delay the others
                 batch.Add(call);
                 _inFlightCommands += call.CommandCount;
                 _inFlightBytes += call.CommandBytes;
@@ -165,7 +193,7 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
             _createClosedError ??= createError;
             queuedCalls = [.. _calls];
             _calls.Clear();
-            _waitingBytes = 0;
+            (_waitingCommands, _waitingBytes) = (0, 0);
         }
 
         foreach (var call in queuedCalls)

@@ -87,7 +87,7 @@ internal class CommandCall(ReadOnlyMemory<byte>[] commands, long bytes, SubmitMo
     /// <summary>The call's span, or null if tracing is off. It is set before the call is queued.</summary>
     public CallTrace? Trace { get; set; }
 
-    public CallResult<CommandCompletion> Result { get; } = new(scheduler);
+    public CommandResult Result { get; } = new(scheduler);
 
     /// <summary>Whether a retry was refused because the group may have evicted the deduplication id of an earlier attempt.</summary>
     public bool IdMayBeEvicted => Retry is DeduplicatedRetry { IdMayBeEvicted: true };

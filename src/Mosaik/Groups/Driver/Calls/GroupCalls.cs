@@ -26,6 +26,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
 
     private readonly HashSet<GroupCall> _pendingCalls = [];
     private readonly List<GroupCall> _dequeuedCalls = [];
+    private readonly List<CommandCall> _executedSheddableCalls = []; // those of the current step
     private readonly DeferredQueries _deferredQueries = new(context);
     private readonly CallRetrier _retrier = new(
         core, isCommitFinal: context.RequiresQuorum, (context.Options.CommandQueueCapacity, CallQueue.MaxBytes));
@@ -169,6 +170,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
 
         // Complete the commands, and add up the queue capacity that they free.
         var (commands, bytes) = (0L, 0L);
+        ReportExecutedCalls(effects);
         foreach (var completion in effects.CommandCompletions)
         {
             if (CompleteCommand(completion, effects.Status, driver.Traces) is not { } call)
@@ -220,6 +222,24 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
 
     // A conditional write to a collection is a single command whose reply says whether the write took effect.
     private static bool IsRetriableConditionalWrite(CommandCall call) => call is ReplyCall<bool> { Retry: not null, CommandCount: 1 };
+
+    private void ReportExecutedCalls(RaftEffects effects)
+    {
+        var otherCommands = 0;
+        foreach (var completion in effects.CommandCompletions)
+        {
+            if (completion is not { IsSuccess: true, Token: CommandCall call })
+                continue;
+            if (call.Result.IsSheddable)
+                _executedSheddableCalls.Add(call);
+            else
+                otherCommands += call.CommandCount;
+        }
+
+        if (otherCommands + _executedSheddableCalls.Count > 0)
+            Queue.OnExecuted(_executedSheddableCalls, otherCommands, context.Now);
+        _executedSheddableCalls.Clear();
+    }
 
     private void SubmitOnce(CommandCall call, RaftEffects effects)
     {

@@ -34,6 +34,8 @@ internal static class OfflineMessages
             + "finish any upgrade, and restart or replace any missing voter",
         OfflineReason.MigrationPending => "a migration is filling the group or collection, or has sealed it as its source; finish the deployment or the rollback",
         OfflineReason.DiskUnavailable => "this node cannot write to its disk; free up space, or check the disk",
+        OfflineReason.Overloaded => "writes arrive faster than the group commits them, and their callers have been giving up, so this node sheds load; "
+            + "retry after a pause, or write less",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, null),
     };
 

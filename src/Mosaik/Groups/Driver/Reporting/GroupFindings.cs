@@ -104,6 +104,14 @@ internal static class GroupFindings
             new(code, FindingLevel.Unhealthy, summary, cause, $"Writes to '{name}' wait or fail on the reporting nodes.", fix) { Group = group.GroupId };
     }
 
+    /// <summary>Returns a finding if this node sheds writes, or null. A cause such as a lagging member is reported separately.</summary>
+    public static Finding? DiagnoseOverload(GroupDriver group) => !group.Statistics.ShedsLoad ? null : new Finding(
+        "writes-shed", FindingLevel.Degraded, $"'{group.Statistics.SharedName}' sheds load.",
+        "Writes arrive faster than the group commits them, and have been waiting until their callers canceled them.",
+        "The reporting nodes refuse some writes with the reason Overloaded, so that the others finish in time.",
+        "Write less or smaller values, or check the bandwidth, the round-trip times and the disks of the voters.")
+    { Group = group.GroupId };
+
     /// <summary>Returns a finding if the latest comparison has found members with different states, or null.</summary>
     public static Finding? DiagnoseStates(GroupDriver group, Func<IEnumerable<PeerId>, string> formatNames)
     {

@@ -12,6 +12,8 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
 
     private static readonly TimeSpan MinLagDuration = TimeSpan.FromSeconds(1); // a follower catches up within this time after a mere pause
 
+    private static readonly TimeSpan SheddingIsShownFor = TimeSpan.FromSeconds(10);
+
     private readonly Lock _lock = new();
     private (long Count, TimeSpan Time) _writes;
     private TimeSpan _leaderChangedAt = context.Now;
@@ -19,6 +21,7 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
     private object? _sampledCall;
     private TimeSpan _sampleStartedAt;
     private long _commitStalledSinceTicks = NotStalled;
+    private long _shedsLoadUntilTicks;
     private (TimeSpan Amount, TimeSpan Since)? _highLag;
 
     public string? Name => name; // null if the name is private, which means that status reports must not reveal it
@@ -45,6 +48,9 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
 
     /// <summary>Whether the lag is high, however briefly. Only the group's loop may read it.</summary>
     public bool IsLagging => _highLag is not null;
+
+    /// <summary>Whether this node has recently refused a write because of overload.</summary>
+    public bool ShedsLoad => context.Now.Ticks < Volatile.Read(ref _shedsLoadUntilTicks);
 
     /// <summary>Whether a disk flush (fsync) has been pending for several seconds.</summary>
     public bool IsFlushStalled { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
@@ -95,6 +101,9 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
         lock (_lock)
             _writes = (_writes.Count + 1, _writes.Time + elapsed);
     }
+
+    /// <summary>Any thread may call this method.</summary>
+    public void OnWriteShed() => Volatile.Write(ref _shedsLoadUntilTicks, (context.Now + SheddingIsShownFor).Ticks);
 
     public void SetLag(TimeSpan lag, TimeSpan? laggingSince)
     {

@@ -120,10 +120,13 @@ internal sealed partial class QueueClient
         var isWrite = call.Job is not null || call.Query.Verb == ClientVerb.Cancel;
         if (isWrite)
             TransactionGuard.CheckWrite(Context.Budget);
+        var isSheddable = call.Job is not null && cancellationToken.CanBeCanceled && _isConnected && GroupQuota.HandlerQueue.Value is null;
         var wasIdle = Update(core =>
         {
             if (_isClosed)
                 throw CreateClosedException();
+            if (isSheddable && core.MustRefuseJob(Context.Now))
+                throw new GroupOfflineException<Unit>(_dialer.IdWithoutSafety, commands: [], OfflineOutcome.NotSubmitted, OfflineReason.Overloaded, assigned: null, detail: null);
             var hadCalls = core.HasCalls;
             core.Submit(call, Context.Now);
             _lastWrite = isWrite && !call.IsCompleted ? call.Done : _lastWrite;

@@ -26,7 +26,7 @@ internal sealed class QueueClientCore(ulong sessionId, AdmissionSettings admissi
     private bool _wereJobsLast;
     private long _waitingBytes, _freeBytes = long.MaxValue;
     private string? _fullMessage; // set while the jobs wait for space
-    private TimeSpan _fullPause, _retryAt;
+    private TimeSpan _fullPause, _retryAt, _batchStartedAt;
     private ClientReply? _refusal; // set while calls are being refused
 
     /// <summary>The calls that have just got their result. The driver clears the list.</summary>
@@ -55,6 +55,9 @@ internal sealed class QueueClientCore(ulong sessionId, AdmissionSettings admissi
         else
             (call.Job is null ? Queries : Jobs).Add(call);
     }
+
+    /// <summary>Whether a new job must be refused because of overload.</summary>
+    public bool MustRefuseJob(TimeSpan now) => Jobs.MustRefuse(now);
 
     /// <summary>Fails the calls that have timed out, and returns the next deadline.</summary>
     public TimeSpan Expire(TimeSpan now) => Min(Jobs.ExpireRequests(now), Queries.ExpireRequests(now));
@@ -87,6 +90,7 @@ internal sealed class QueueClientCore(ulong sessionId, AdmissionSettings admissi
             if (!hasBatch)
                 return null;
             _number = new(sessionId, _number.Number + 1, _position);
+            _batchStartedAt = now;
         }
 
         _unansweredCount++;
@@ -129,6 +133,7 @@ internal sealed class QueueClientCore(ulong sessionId, AdmissionSettings admissi
             _fullMessage = FindError(JobReply.Full);
             _fullPause = _fullMessage is null ? TimeSpan.Zero : Min(MaxFullPause, Max(MinFullPause, 2 * _fullPause));
             _retryAt = now + _fullPause;
+            Jobs.OnBatchExecuted(_batchStartedAt, now);
         }
 
         FinishBatch((call, i) =>
@@ -150,12 +155,12 @@ internal sealed class QueueClientCore(ulong sessionId, AdmissionSettings admissi
 
         // All jobs of a batch need the same feature level, so that a refused activation fails only the jobs that need it.
         var (bytes, requiresLevelTwo) = (0L, false);
-        while (Jobs is { BatchCount: < JobLimits.MaxBatchItems, NextRequest: { Job: { } job } call } && bytes < RequestQueue.MaxBatchBytes)
+        while (Jobs.BatchCount < JobLimits.MaxBatchItems && bytes < RequestQueue.MaxBatchBytes && Jobs.SkipCanceled() is { Job: { } job } call)
         {
             if (Jobs.BatchCount > 0 && (bytes + call.Bytes > _freeBytes || job.RequiresLevelTwo() != requiresLevelTwo))
                 break;
             requiresLevelTwo = job.RequiresLevelTwo();
-            bytes += call.IsCanceled ? 0 : call.Bytes;
+            bytes += call.Bytes;
             Jobs.MoveNextToBatch();
         }
 

@@ -85,6 +85,13 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
     protected GroupOfflineException<Unit> CreateOfflineException(OfflineOutcome outcome, OfflineReason? reason = null) =>
         new(Group.Id, commands: [], outcome, reason ?? GetOfflineReason(), assigned: null, Group.MissingVoters);
 
+    /// <summary>Creates the error for a request that the session refuses under overload, and reports the refusal in the status.</summary>
+    protected GroupOfflineException<Unit> Shed()
+    {
+        Group.OnWriteShed();
+        return CreateOfflineException(OfflineOutcome.NotSubmitted, OfflineReason.Overloaded);
+    }
+
     private OfflineReason GetOfflineReason()
     {
         if (Group.IsSealed)

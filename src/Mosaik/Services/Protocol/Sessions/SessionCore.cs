@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Calls;
 using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Services.Protocol.Sessions;
@@ -14,8 +15,8 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
     // Extra time for the reply to a request that is already in flight. Without it, a request sent just before its deadline would often fail
     // with an unknown outcome.
     private readonly TimeSpan _replyGracePeriod = TimeSpan.FromSeconds(1);
-    private readonly Dictionary<ulong, Queue<TRequest>> _lanes = [];
-    private readonly Queue<Queue<TRequest>> _waitingLanes = []; // the lanes that have requests, in the order of their turns
+    private readonly Dictionary<ulong, Lane> _lanes = [];
+    private readonly Queue<Lane> _waitingLanes = []; // the lanes that have requests, in the order of their turns
     private readonly Stack<TRequest> _requeuedRequests = [];
     private readonly List<TRequest> _batch = [];
     private TimeSpan _timeoutsStartAt;
@@ -23,7 +24,7 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
 
     /// <summary>The oldest waiting request of the lane whose turn it is.</summary>
     public TRequest? NextRequest =>
-        _requeuedRequests.TryPeek(out var next) || (_waitingLanes.TryPeek(out var lane) && lane.TryPeek(out next)) ? next : null;
+        _requeuedRequests.TryPeek(out var next) || (_waitingLanes.TryPeek(out var lane) && lane.Requests.TryPeek(out next)) ? next : null;
 
     public int WaitingCount => _requeuedRequests.Count + _laneRequestCount;
 
@@ -34,12 +35,26 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
     public bool Add(TRequest request, ulong laneId = 0)
     {
         if (!_lanes.TryGetValue(laneId, out var lane))
-            _lanes[laneId] = lane = [];
-        if (lane.Count == 0)
+            _lanes[laneId] = lane = new();
+        if (lane.Requests.Count == 0)
             _waitingLanes.Enqueue(lane);
-        lane.Enqueue(request);
+        request.LaneId = laneId;
+        lane.Requests.Enqueue(request);
         _laneRequestCount++;
-        return lane.Count == 1;
+        return lane.Requests.Count == 1;
+    }
+
+    /// <summary>Whether a new request would only wait until its caller gives up. Each lane decides alone, because a busy lane delays no other.</summary>
+    /// <remarks>On average, half of the batch's time has passed, so its requests count half.</remarks>
+    public bool MustRefuse(TimeSpan now, ulong laneId = 0) =>
+        _lanes.TryGetValue(laneId, out var lane) && lane.Shedder.MustRefuse(lane.Requests.Count + (lane.BatchCount / 2), now);
+
+    /// <summary>Fails the canceled requests that are next, so that they use no room in the batch. Returns the new <see cref="NextRequest"/>.</summary>
+    public TRequest? SkipCanceled()
+    {
+        while (NextRequest is { IsCanceled: true })
+            failRequest(Dequeue(), OfflineOutcome.NotSubmitted);
+        return NextRequest;
     }
 
     /// <summary>Passes the turn to the next lane.</summary>
@@ -53,9 +68,24 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
     {
         var request = Dequeue();
         if (request.IsCanceled)
+        {
             failRequest(request, OfflineOutcome.NotSubmitted);
-        else
-            _batch.Add(request);
+            return;
+        }
+
+        _batch.Add(request);
+        _lanes[request.LaneId].BatchCount++;
+    }
+
+    /// <summary>Tells the load shedders that the group has executed the batch. Call it before <see cref="CompleteBatch"/>.</summary>
+    public void OnBatchExecuted(TimeSpan sentAt, TimeSpan now)
+    {
+        foreach (var request in _batch)
+        {
+            // A canceled request of the batch was canceled after it was sent.
+            var isWasted = request.IsCanceled && OverloadDetector.HasWaitedTooLong(request.StartedAt, sentAt, now);
+            _lanes[request.LaneId].Shedder.OnExecuted(count: 1, request.StartedAt, isWasted ? sentAt - request.StartedAt + ((now - sentAt) / 2) : null, now);
+        }
     }
 
     /// <summary>
@@ -86,6 +116,7 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
 
         for (var i = _batch.Count - 1; i >= 0; i--)
         {
+            _lanes[_batch[i].LaneId].BatchCount = 0;
             if (!_batch[i].IsCompleted)
                 _requeuedRequests.Push(_batch[i]);
         }
@@ -112,8 +143,8 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
         for (var turns = _waitingLanes.Count; turns > 0; turns--)
         {
             var lane = _waitingLanes.Dequeue();
-            for (; lane.TryPeek(out first) && GetDeadline(first) <= now; _laneRequestCount--)
-                failRequest(lane.Dequeue(), OfflineOutcome.NotSubmitted);
+            for (; lane.Requests.TryPeek(out first) && GetDeadline(first) <= now; _laneRequestCount--)
+                failRequest(lane.Requests.Dequeue(), OfflineOutcome.NotSubmitted);
             if (first is null)
                 continue;
             next = Min(next, GetDeadline(first));
@@ -130,10 +161,19 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
         if (_requeuedRequests.TryPop(out var request))
             return request;
         var lane = _waitingLanes.Dequeue();
-        if (lane.Count > 1)
+        if (lane.Requests.Count > 1)
             _waitingLanes.Enqueue(lane);
         _laneRequestCount--;
-        return lane.Dequeue();
+        return lane.Requests.Dequeue();
+    }
+
+    private sealed class Lane
+    {
+        public Queue<TRequest> Requests { get; } = [];
+
+        public LoadShedder Shedder { get; } = new();
+
+        public int BatchCount { get; set; }
     }
 }
 
@@ -142,6 +182,8 @@ internal abstract class SessionRequest
     public TimeSpan StartedAt { get; set; }
 
     public TimeSpan Timeout { get; set; }
+
+    public ulong LaneId { get; set; }
 
     public abstract bool IsCompleted { get; }
 
