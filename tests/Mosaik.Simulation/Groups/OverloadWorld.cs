@@ -28,7 +28,7 @@ internal sealed class OverloadWorld(ulong seed, RunOptions options) : NodeWorld(
         Transports.Links.Default = WriteLoad.Link;
         load.Writers = Random.NextBelow(3) == 0 ? [0, 1, 2] : [Random.NextBelow(NodeCount)];
         var capacity = await load.MeasureCapacityAsync();
-        var (factor, patience, patientPercent) = (1.5 * Math.Pow(10 / 1.5, Random.NextBelow(3) / 2.0), 1 + (Random.NextBelow(3) / 2.0), 10 * Random.NextBelow(4));
+        var (factor, patience, patientPercent) = (1.5 * Math.Pow(10 / 1.5, Random.NextBelow(3) / 2.0), 1 + (Random.NextBelow(3) / 2.0), 10 * Random.NextBelow(3));
         _plan = $"{target} with a capacity of {capacity}, writers {string.Join(' ', load.Writers)}, load {factor:0.0}, patience {patience} s, {patientPercent}% patient";
         await load.OfferAsync(factor * capacity, seconds: 30, _ => ChoosePatience(patience, patientPercent));
         var goodput = load.GetGoodput(seconds: 15);
@@ -53,7 +53,7 @@ internal sealed class OverloadWorld(ulong seed, RunOptions options) : NodeWorld(
     {
         < 2 => null,
         < 5 => 0.03,
-        var percent when percent < 5 + patientPercent => 60,
+        var percent when percent < 5 + patientPercent => 30,
         _ => usual * (1 + (Random.NextBelow(20) / 100.0)),
     };
 

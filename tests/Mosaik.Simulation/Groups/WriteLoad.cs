@@ -152,18 +152,13 @@ internal sealed class WriteLoad(TimeProvider time)
         public Table<int, string> Others { get; } = schema.Table<int, string>("others");
     }
 
-    private sealed class Journal(List<int> applied) : IStateMachine<string, Unit, long>, ISnapshotable<long>
+    private sealed class Journal(List<int> applied) : IStateMachine<string, Unit, long>
     {
-        public long State { get; set; }
-
         public UniqueId Signature => UniqueId.From("write load");
 
-        public void Apply(string command, in ApplyContext context)
-        {
-            State++;
+        public void Apply(string command, in ApplyContext context) =>
             applied.Add(int.Parse(command.AsSpan(0, command.IndexOf(' ', StringComparison.Ordinal)), CultureInfo.InvariantCulture));
-        }
 
-        public long Query(Unit query) => State;
+        public long Query(Unit query) => applied.Count;
     }
 }

@@ -31,7 +31,7 @@ public sealed class LoadShedderTests
         var start = _now;
         while (IsShedding)
             Execute(perSecond: 100, seconds: 0.5, isWasted: false);
-        Assert.InRange((_now - start).TotalSeconds, 30, 40);
+        Assert.InRange((_now - start).TotalSeconds, 70, 76);
     }
 
     [Fact]
@@ -42,6 +42,17 @@ public sealed class LoadShedderTests
         while (IsShedding && _now < 60 * Second)
             Execute(perSecond: 50, seconds: 0.1, isWasted: true);
         Assert.InRange((_now - start).TotalSeconds, 1, 10);
+    }
+
+    [Fact]
+    public void Shedding_continues_while_other_nodes_use_the_capacity()
+    {
+        Execute(perSecond: 1000, seconds: 1.6, isWasted: true);
+        while (_now < 20 * Second)
+        {
+            Assert.True(IsShedding);
+            Execute(perSecond: 50, seconds: 0.1, isWasted: true, foreignCommits: 19);
+        }
     }
 
     [Fact]
@@ -67,11 +78,12 @@ public sealed class LoadShedderTests
     }
 
     // Each call has taken a second.
-    private void Execute(int perSecond, double seconds, bool isWasted)
+    private void Execute(int perSecond, double seconds, bool isWasted, int foreignCommits = 0)
     {
         for (var i = 0; i < perSecond * seconds; i++)
         {
             _now += Second / perSecond;
+            _shedder.CommitIndex += 1 + foreignCommits;
             _shedder.OnExecuted(count: 1, _now - Second, isWasted ? Second : null, _now);
         }
     }

@@ -106,11 +106,12 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
     }
 
     /// <summary>Reports the calls that have succeeded in one step to the load shedder.</summary>
-    public void OnExecuted(List<CommandCall> sheddableCalls, int otherCommands, TimeSpan now)
+    public void OnExecuted(List<CommandCall> sheddableCalls, int otherCommands, LogIndex committed, TimeSpan now)
     {
         lock (_lock)
         {
             var isFull = _calls.TryPeek(out var next) && !HasCapacity(next);
+            _shedder.CommitIndex = committed.Value;
             _shedder.OnExecuted(otherCommands);
             foreach (var call in sheddableCalls)
             {

@@ -237,7 +237,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         }
 
         if (otherCommands + _executedSheddableCalls.Count > 0)
-            Queue.OnExecuted(_executedSheddableCalls, otherCommands, context.Now);
+            Queue.OnExecuted(_executedSheddableCalls, otherCommands, effects.Status.Committed.Index, context.Now);
         _executedSheddableCalls.Clear();
     }
 

@@ -16,12 +16,16 @@ internal sealed class LoadShedder
     private const int MinWaste = 16, WasteDivisor = 6;
 
     /// <summary>The permitted wait grows by one patience in this many, because only a longer wait can show that the impatient callers have left.</summary>
-    private const int ProbeDivisor = 48;
+    private const int ProbeDivisor = 96;
 
     private readonly OverloadDetector _overload = new();
     private Round _round;
     private TimeSpan _provenAt;
-    private double _rate, _provenRate; // executed writes per second
+    private double _rate; // this queue's executed writes per second
+    private double _firstCommitRate; // the whole group's commits per second when the overload began
+
+    /// <summary>The group's commit index, if the owner cannot tell a backlog from slow commits. It includes the writes of the other nodes.</summary>
+    public double CommitIndex { get; set; }
 
     /// <summary>Returns whether a new call must be refused, given the number of writes that are waiting or in flight.</summary>
     public bool MustRefuse(long backlog, TimeSpan now)
@@ -73,20 +77,21 @@ internal sealed class LoadShedder
     // One wasteful round proves nothing, because a pause or a burst may have caused it. The next round has only calls that were made afterwards.
     private void EndRound(TimeSpan? patience, TimeSpan now)
     {
-        var (isShedding, rate) = (_overload.IsActive(now), _round.Executed / (now - _round.StartedAt).TotalSeconds);
+        var (isShedding, seconds) = (_overload.IsActive(now), (now - _round.StartedAt).TotalSeconds);
+        var (rate, commitRate) = (_round.Executed / seconds, (CommitIndex - _round.CommitIndex) / seconds);
         _rate = isShedding ? (_rate + rate) / 2 : rate;
-        if (isShedding && patience is not null && _rate < _provenRate / 4)
+        if (isShedding && patience is not null && commitRate < _firstCommitRate / 4)
         {
-            _overload.End(); // a shorter backlog has only lowered the rate, so the commits themselves take too long
+            _overload.End(); // a shorter backlog has only lowered the group's rate, so the commits themselves take too long
             patience = null;
         }
         else if (patience is { } time && (isShedding || _round.PreviousPatience > TimeSpan.Zero))
         {
             _overload.Begin(time, now);
-            (_provenAt, _provenRate) = (now, isShedding ? _provenRate : rate);
+            (_provenAt, _firstCommitRate) = (now, isShedding ? _firstCommitRate : commitRate);
         }
 
-        _round = new() { StartedAt = now, PreviousPatience = patience.GetValueOrDefault() };
+        _round = new() { StartedAt = now, CommitIndex = CommitIndex, PreviousPatience = patience.GetValueOrDefault() };
     }
 
     /// <summary>The writes that were executed since the last decision. Only those that were also started since then are sampled.</summary>
@@ -96,6 +101,6 @@ internal sealed class LoadShedder
         public TimeSpan StartedAt;
         public TimeSpan PreviousPatience; // zero unless the previous round was wasteful
         public long Executed, Sampled, Wasted;
-        public double TotalPatienceSeconds;
+        public double CommitIndex, TotalPatienceSeconds;
     }
 }
