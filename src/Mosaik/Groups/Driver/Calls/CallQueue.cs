@@ -46,6 +46,7 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
     private long _waitingBytes;
     private long _maxBytes = MaxBytes;
     private bool _areCommandsPaused;
+    private bool _hasBacklog; // whether the limits have held calls back since the queue was last empty
 
     /// <summary>
     /// Whether calls are dequeued regardless of the limits. This is set while a call without a timeout waits, for example for a leader.
@@ -110,12 +111,11 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
     {
         lock (_lock)
         {
-            var isFull = _calls.TryPeek(out var next) && !HasCapacity(next);
             _shedder.CommitIndex = committed.Value;
             _shedder.OnExecuted(otherCommands);
             foreach (var call in sheddableCalls)
             {
-                var hadBacklog = isFull || now - call.Result.StartedAt > MaxCommitTime;
+                var hadBacklog = _hasBacklog || now - call.Result.StartedAt > MaxCommitTime;
                 _shedder.OnExecuted(call.CommandCount, call.Result.StartedAt, hadBacklog ? call.Result.Patience : null, now);
             }
         }
@@ -154,12 +154,14 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
                 _calls.Dequeue();
                 _waitingCommands -= call.CommandCount;
                 _waitingBytes -= call.CommandBytes + CallOverheadBytes;
-                if (call is CommandCall { Result.IsCompleted: true })
+                if (_hasBacklog && call is CommandCall { Result.IsCompleted: true })
                     continue; // its caller has canceled it, and it would only delay the others
                 batch.Add(call);
                 _inFlightCommands += call.CommandCount;
                 _inFlightBytes += call.CommandBytes;
             }
+
+            _hasBacklog = _calls.TryPeek(out var next) && (_hasBacklog || !HasCapacity(next));
         }
     }
 
