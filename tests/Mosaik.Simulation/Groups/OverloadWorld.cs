@@ -1,3 +1,5 @@
+using Mosaik.Testing;
+
 namespace Mosaik.Simulation.Groups;
 
 /// <summary>The world <c>write-load</c>: writes with mixed deadlines arrive at a fixed rate, first above and then below the capacity.</summary>
