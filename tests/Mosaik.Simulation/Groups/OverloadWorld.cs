@@ -34,7 +34,7 @@ internal sealed class OverloadWorld(ulong seed, RunOptions options) : NodeWorld(
         _plan = $"{target} with a capacity of {capacity}, writers {string.Join(' ', load.Writers)}, load {factor:0.0}, patience {patience} s, {patientPercent}% patient";
         await load.OfferAsync(factor * capacity, seconds: 30, _ => ChoosePatience(patience, patientPercent));
         var goodput = load.GetGoodput(seconds: 15);
-        Log($"{goodput:0} calls per second succeed: {_plan}");
+        Log($"{goodput:0} calls per second succeed: {_plan}\n{load.Summarize()}");
         Record(0, "goodput", (long)goodput);
         if (goodput < 0.8 * capacity)
             Fail("WL-1", $"only {goodput:0} calls per second succeed: {_plan}");

@@ -110,6 +110,10 @@ internal sealed class WriteLoad(TimeProvider time)
     /// <summary>Returns the successful calls per second during the last seconds.</summary>
     public double GetGoodput(double seconds) => Calls.Count(call => call.Result == WriteResult.Succeeded && call.FinishedAt > Now - seconds) / seconds;
 
+    /// <summary>Lists the results of each node's calls by the time of their start.</summary>
+    public string Summarize() => string.Join('\n', Calls.GroupBy(static call => (Time: (int)call.StartedAt / 2 * 2, call.Writer))
+        .Select(static calls => $"{calls.Key.Time} s, n{calls.Key.Writer}: {string.Join(' ', calls.CountBy(static call => call.Result))}"));
+
     /// <summary>Checks what holds under any load, and returns the first broken rule or null.</summary>
     public string? FindViolation()
     {

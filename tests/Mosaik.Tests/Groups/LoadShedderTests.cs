@@ -25,6 +25,15 @@ public sealed class LoadShedderTests
     }
 
     [Fact]
+    public void Patient_calls_at_the_start_of_each_round_do_not_hide_the_waste()
+    {
+        Execute(perSecond: 100, seconds: 0.5, isWasted: true);
+        Execute(perSecond: 100, seconds: 0.95, isWasted: false);
+        Execute(perSecond: 100, seconds: 0.4, isWasted: true);
+        Assert.True(IsShedding);
+    }
+
+    [Fact]
     public void Refusals_alone_do_not_prolong_the_overload_forever()
     {
         Execute(perSecond: 100, seconds: 1.6, isWasted: true);

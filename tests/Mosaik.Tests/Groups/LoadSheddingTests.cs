@@ -84,7 +84,7 @@ public sealed class LoadSheddingTests : IDisposable
         if (!isElection)
             _world.Heal();
         await load.OfferAsync(0.7 * capacity, seconds: 20, static _ => 1);
-        TestContext.Current.TestOutputHelper?.WriteLine(Summarize(load));
+        TestContext.Current.TestOutputHelper?.WriteLine(load.Summarize());
         Assert.DoesNotContain(load.Calls, static call => call.Result == WriteResult.Refused);
         Assert.InRange(load.GetGoodput(seconds: 3), 0.6 * capacity, capacity);
     });
@@ -151,13 +151,10 @@ public sealed class LoadSheddingTests : IDisposable
 
     private static bool IsLeader(Network node) => node.Groups.Drivers[0].Status.Current.IsLeader;
 
-    private static string Summarize(WriteLoad load) => string.Join('\n', load.Calls.GroupBy(static call => (int)call.StartedAt / 2)
-        .Select(static calls => $"{2 * calls.Key} s: {string.Join(' ', calls.CountBy(static call => call.Result))}"));
-
     private static void AssertGoodput(WriteLoad load, int capacity, double seconds)
     {
         var goodput = load.GetGoodput(seconds);
-        TestContext.Current.TestOutputHelper?.WriteLine($"{goodput:0} of {capacity} writes per second succeed\n{Summarize(load)}");
+        TestContext.Current.TestOutputHelper?.WriteLine($"{goodput:0} of {capacity} writes per second succeed\n{load.Summarize()}");
         Assert.InRange(goodput, 0.8 * capacity, double.MaxValue);
     }
 

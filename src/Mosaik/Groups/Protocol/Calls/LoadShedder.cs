@@ -68,10 +68,13 @@ internal sealed class LoadShedder
         // A round covers the calls of some time, so that the simultaneous calls of one caller do not decide it.
         if (_round.Sampled < MinWaste || startedAt <= _round.StartedAt + (_round.PreviousPatience / 4))
             return;
-        if (_round.Wasted * WasteDivisor < _round.Sampled)
-            EndRound(patience: null, now);
-        else if (_round.Wasted >= MinWaste)
+
+        // Only patient calls survive the longest waits, and they are executed first. A round without waste therefore covers a whole latency.
+        var isWasteful = _round.Wasted * WasteDivisor >= _round.Sampled;
+        if (isWasteful && _round.Wasted >= MinWaste)
             EndRound(TimeSpan.FromSeconds(_round.TotalPatienceSeconds / _round.Wasted), now);
+        else if (!isWasteful && startedAt - _round.StartedAt >= now - startedAt)
+            EndRound(patience: null, now);
     }
 
     // One wasteful round proves nothing, because a pause or a burst may have caused it. The next round has only calls that were made afterwards.
