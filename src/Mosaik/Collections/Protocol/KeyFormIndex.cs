@@ -75,20 +75,16 @@ internal sealed class KeyFormIndex(IKeyForms forms, Tree<StoredItem> items, Tree
 /// </summary>
 internal sealed class KeyFormIndexer
 {
-    private readonly Lock _buildLock = new();
     private volatile KeyFormIndex? _latest;
+    private volatile Lazy<KeyFormIndex>? _build; // lets concurrent first lookups share their work; threads that race only repeat it
 
     public long HeapBytes => _latest?.HeapBytes ?? 0;
 
     public KeyFormIndex GetIndex(IKeyForms forms, Tree<StoredItem> items)
     {
-        KeyFormIndex? latest;
-        lock (_buildLock)
-        {
-            if ((latest = _latest) is null || latest.Forms != forms)
-                return _latest = new KeyFormIndex(forms, items: default, otherForms: default).MoveTo(items);
-        }
-
+        var latest = _latest;
+        while (latest is null || latest.Forms != forms)
+            latest = Build(forms, items);
         return latest.MoveTo(items);
     }
 
@@ -97,4 +93,16 @@ internal sealed class KeyFormIndexer
 
     /// <summary>Discards the index, because the replica replaces all its items.</summary>
     public void Reset() => _latest = null;
+
+    private KeyFormIndex Build(IKeyForms forms, Tree<StoredItem> items)
+    {
+        try
+        {
+            return _latest = (_build ??= new(() => new KeyFormIndex(forms, items: default, otherForms: default).MoveTo(items))).Value;
+        }
+        finally
+        {
+            _build = null;
+        }
+    }
 }

@@ -9,7 +9,7 @@ namespace Mosaik.Networking.Protocol;
 /// only after two consecutive failures, or if another relay's latency is below two thirds of the current relay's latency. Latency is the
 /// median of the last three probes.</para>
 /// <para>A relay can answer probes but refuse connections. A selected relay that is unconnected after two consecutive rounds therefore
-/// gives way to the relay that has been passed over for the longest time, so that the node tries all relays in turn.</para>
+/// is replaced by the relay that has been passed over for the longest time, so that the node tries all relays in turn.</para>
 /// </remarks>
 internal sealed class HomeRelays(IEnumerable<string> urls)
 {

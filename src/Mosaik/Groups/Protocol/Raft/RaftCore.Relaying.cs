@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Groups.Protocol.Raft.Placing;
 
@@ -60,13 +61,16 @@ internal sealed partial class RaftCore
             _relay.PassOn(bytes, hasEntries: message.Entries.Count > 0);
     }
 
+    /// <summary>Creates a sender of AppendEntries in the leader's name. The local log must be a prefix of that leader's log.</summary>
+    private Replicator CreateStandIn(BondView leader) => new(_settings, _step, _bonds, _log, _partitionTieBreak, _term) { LeaderId = leader.Peer };
+
     // A learner accepts the first heartbeat that arrives, and thus chooses the nearest witness.
     private void OfferToRelay(BondView learner)
     {
         if (learner.IsVoterOrStandby || RelayedLeader is not { } leader)
             return;
         learner.WantsRelay = true;
-        _relay.CreateReplicator(leader, _term).SendHeartbeatTo(learner);
+        CreateStandIn(leader).SendHeartbeatTo(learner);
     }
 
     private bool TryHandle(BondView bond, ForwardMessage message, ReadOnlySpan<byte> bytes)

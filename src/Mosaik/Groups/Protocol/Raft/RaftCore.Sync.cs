@@ -101,7 +101,7 @@ internal sealed partial class RaftCore : ICatchUpHost
     {
         _leadership?.Resend(to, cursor);
         if (to.WantsRelay && RelayedLeader is { } leader)
-            _relay.CreateReplicator(leader, _term).Resend(to, cursor);
+            CreateStandIn(leader).Resend(to, cursor);
     }
 
     LogCursor? ISyncHost.FindLastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? lastCommonEntry) =>

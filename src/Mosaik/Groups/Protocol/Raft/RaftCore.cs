@@ -112,7 +112,7 @@ internal sealed partial class RaftCore
         _earlyElection = new EarlyElection(settings, _step, _bonds, machine, _quorum);
         _syncProvider = _syncScheme.CreateProvider(this);
         _partitionTieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _bootstrapHistory, _syncProvider);
-        _relay = new(settings, _step, _bonds, _log, _partitionTieBreak);
+        _relay = new(settings, _step);
         _verifier = new(this, _step, _log, machine);
         Mesh = new(settings, _step, _bonds, _log.Configs);
     }
@@ -381,7 +381,7 @@ internal sealed partial class RaftCore
         CatchUp?.Advance(_step.Now);
         _verifier.Advance();
         if (_step.Now >= _relay.NextDeadline)
-            _relay.Advance(RelayedLeader, _term);
+            _relay.Advance(RelayedLeader is { } relayedLeader ? CreateStandIn(relayedLeader) : null);
     }
 
     /// <summary>Handles a message. This method and all message handlers return false only on a protocol violation.</summary>

@@ -52,48 +52,53 @@ internal sealed class StaleIndexView(StaleEntries entries, StaleIndexView.Filter
     /// <summary>Serves all states between two range removals. Each result is derived from the previous one, so the readers do the work only once.</summary>
     internal sealed class Filter(IndexDefinition definition)
     {
-        private readonly Lock _lock = new();
-        private readonly TreeEditor<StoredItem> _exact = new();
-        private StaleEntries? _previous;
+        private volatile Result? _latest;
+        private volatile Lazy<Result>? _start; // lets concurrent first readers share their work; threads that race only repeat it
 
         public Tree<StoredItem> Apply(StaleEntries stale)
         {
-            lock (_lock)
-            {
-                var previous = _previous;
-                _previous = null; // the next reader starts over if this one runs out of memory
-                if (previous is null)
-                    Start(stale);
-                else
-                    Move(previous, stale);
-                _previous = stale;
-                return _exact.Freeze();
-            }
-        }
-
-        private void Start(StaleEntries stale)
-        {
-            _exact.Reset(stale.IsCopyFaster ? default : stale.Entries);
-            if (stale.IsCopyFaster)
-            {
-                stale.CopyRemaining(_exact);
-                return;
-            }
-
-            foreach (var row in stale.RemovedRows)
-                Remove(_exact, IndexEntry.Create(definition, (TableItem)row));
-        }
-
-        private void Move(StaleEntries previous, StaleEntries stale)
-        {
+            var (previous, previousExact) = _latest ?? StartOrJoin(stale);
+            var exact = new TreeEditor<StoredItem>();
+            exact.Reset(previousExact);
             foreach (var change in TreeDifference.EnumerateChanges(previous.Entries, stale.Entries, StoredItem.CompareKeys))
             {
                 if (change.After is IndexEntry entry && !stale.IsRemoved(entry))
-                    _exact.Upsert(RowProbe.FromSortKey(entry.KeyBytes), entry);
+                    exact.Upsert(RowProbe.FromSortKey(entry.KeyBytes), entry);
                 else
-                    Remove(_exact, change.LatestItem);
+                    Remove(exact, change.LatestItem);
+            }
+
+            return (_latest = new(stale, exact.Freeze())).Exact;
+        }
+
+        private Result StartOrJoin(StaleEntries stale)
+        {
+            try
+            {
+                return _latest = (_start ??= new(() => new Result(stale, Start(stale)))).Value;
+            }
+            finally
+            {
+                _start = null; // the next reader starts over if this one has run out of memory
             }
         }
+
+        private Tree<StoredItem> Start(StaleEntries stale)
+        {
+            var exact = new TreeEditor<StoredItem>();
+            if (stale.IsCopyFaster)
+            {
+                stale.CopyRemaining(exact);
+                return exact.Freeze();
+            }
+
+            exact.Reset(stale.Entries);
+            foreach (var row in stale.RemovedRows)
+                Remove(exact, IndexEntry.Create(definition, (TableItem)row));
+            return exact.Freeze();
+        }
+
+        private sealed record Result(StaleEntries Stale, Tree<StoredItem> Exact);
     }
 
     /// <summary>The filter is null if there are no removed rows.</summary>

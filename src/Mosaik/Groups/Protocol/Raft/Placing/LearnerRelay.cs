@@ -1,4 +1,3 @@
-using Mosaik.Groups.Protocol.Raft.Available;
 using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking.Frames;
@@ -13,7 +12,7 @@ namespace Mosaik.Groups.Protocol.Raft.Placing;
 /// <remarks>
 /// The leader takes no part, and treats those calls as this member's own. No quorum counts a learner, so the commits are unaffected.
 /// </remarks>
-internal sealed class LearnerRelay(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PartitionTieBreak tieBreak)
+internal sealed class LearnerRelay(RaftSettings settings, StepContext step)
 {
     // The response to an older request is dropped, so its call times out.
     private const int MaxRequests = 65_536;
@@ -30,9 +29,6 @@ internal sealed class LearnerRelay(RaftSettings settings, StepContext step, Bond
 
     /// <summary>An idle leader pauses its heartbeats, so this member sends its own.</summary>
     public TimeSpan NextDeadline => IsActive ? _heartbeatAt : TimeSpan.MaxValue;
-
-    /// <summary>Creates a sender of AppendEntries in the leader's name. The local log must be a prefix of that leader's log.</summary>
-    public Replicator CreateReplicator(BondView leader, Term term) => new(settings, step, bonds, log, tieBreak, term) { LeaderId = leader.Peer };
 
     /// <summary>Handles an AppendEntries response, with which a learner chooses this member or keeps it.</summary>
     public void OnResponse(BondView learner)
@@ -72,13 +68,13 @@ internal sealed class LearnerRelay(RaftSettings settings, StepContext step, Bond
         return true;
     }
 
-    /// <summary>Forgets the silent learners, and sends the others a heartbeat if this member can speak for a <paramref name="leader"/>.</summary>
-    public void Advance(BondView? leader, Term term)
+    /// <summary>Forgets the silent learners, and sends the others a heartbeat if this member has a <paramref name="standIn"/> for a leader.</summary>
+    public void Advance(Replicator? standIn)
     {
         _heartbeatAt = step.Now + TimeMath.Min(settings.HeartbeatInterval, settings.BaseElectionTimeout / 4);
         _learners.RemoveAll(learner => step.Now >= learner.RespondedAt + IdleTimeout + settings.ElectionTimeout);
-        if (leader is not null)
-            _learners.ForEach(CreateReplicator(leader, term).SendHeartbeatTo);
+        if (standIn is not null)
+            _learners.ForEach(standIn.SendHeartbeatTo);
     }
 
     private static SharedFrame Copy(ReadOnlySpan<byte> message) => RaftFrames.Encode((RaftMessageKind)message[0], message[1..]);
