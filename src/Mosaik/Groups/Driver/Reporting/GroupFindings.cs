@@ -50,10 +50,12 @@ internal static class GroupFindings
 
         if (status.Core.CutLink is var (leader, witness))
         {
-            return Create(
+            var finding = Create(
                 "partition", $"{group.Context.LocalId:N} and {leader:N} cannot reach each other.", $"{witness:N} reaches both, and {leader:N} leads '{name}'.",
-                "Allow UDP between the two nodes: check firewalls, network policies and routes. Alternatively, configure a relay.") with
-            { Level = FindingLevel.Degraded };
+                "Allow UDP between the two nodes: check firewalls, network policies and routes. Alternatively, configure a relay.");
+            return status.Core.IsOnline
+                ? finding with { Level = FindingLevel.Notice, Impact = $"{witness:N} forwards the traffic of '{name}', so the calls on the reporting nodes take longer." }
+                : finding with { Level = FindingLevel.Degraded };
         }
 
         if (status.Core.IsLeader && group.Statistics.CommitStallDuration >= CommitStallThreshold)

@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
@@ -54,7 +55,8 @@ internal sealed partial class HealthAnalyzer
         var splitStateMachines = splitBrainGroups.FindAll(static group => group.Store is null);
         static string FormatAcceptsWrites(List<GroupView> groups, string ending) =>
             FormatGroupSentence(groups, singular: $"accepts writes {ending}", plural: $"accept writes {ending}");
-        var nodesWithoutLeader = RunningNodes.Where(node => HasFinding(node, "partition")).ToList();
+        var nodesWithoutLeader = RunningNodes
+            .Where(node => _nodes[node].Findings.Any(static finding => finding is { Code: "partition", Level: not FindingLevel.Notice })).ToList();
         var impact = Phrases.JoinSentences(
             nodesWithoutLeader.Count == 0 ? "" : $"Writes wait or fail on {FormatNames(nodesWithoutLeader)}, which cannot reach a leader.",
             FormatGroupSentence(groupsWithoutQuorum, "cannot accept writes: no side has a quorum.", "cannot accept writes: no side has a quorum."),
