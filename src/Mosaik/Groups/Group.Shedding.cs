@@ -1,5 +1,6 @@
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
@@ -7,10 +8,10 @@ namespace Mosaik.Groups;
 public partial class Group<TCommand, TQuery, TResult>
 {
     /// <summary>
-    /// Whether a write may be refused under overload. A caller without a token waits for any backlog, and a job handler would lose an attempt.
+    /// Whether a write may be refused under overload. A caller without a token waits for any backlog, and so does a <see cref="PatientCaller"/>.
     /// While the group is offline, a write waits for a leader as usual.
     /// </summary>
-    internal bool IsSheddable(CancellationToken cancellationToken) => cancellationToken.CanBeCanceled && IsOnline && !QuotaPort.IsCallerJobHandler;
+    internal bool IsSheddable(CancellationToken cancellationToken) => cancellationToken.CanBeCanceled && IsOnline && !PatientCaller.IsCurrent;
 
     /// <summary>Makes the status say that this node sheds load.</summary>
     internal void OnWriteShed() => _driver.Statistics.OnWriteShed();

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol;
+using Mosaik.Primitives;
 using Mosaik.Tables.Driver;
 using Mosaik.Tables.Driver.Databases;
 
@@ -39,6 +40,7 @@ public abstract partial class Database
         ArgumentException.ThrowIfNullOrEmpty(name);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(name.Length, MaxBackfillNameLength, nameof(name));
         ArgumentNullException.ThrowIfNull(update);
+        PatientCaller.Mark();
         var (id, maxRows, visitedRows) = ($"{GetView(table).Name}/{name}", MaxBackfillRows, 0L);
         while (true)
         {

@@ -24,12 +24,11 @@ internal enum WriteResult
 }
 
 /// <summary>Offers numbered writes at a fixed rate, whatever has become of the earlier writes. The links limit the capacity.</summary>
-internal sealed class WriteLoad(TimeProvider time)
+internal sealed class WriteLoad(TimeProvider time, int valueLength = 8000)
 {
     private const int TicksPerSecond = 50;
 
-    private static readonly string Padding = new('x', 8000);
-
+    private readonly string _padding = new('x', valueLength);
     private readonly long _startedAt = time.GetTimestamp();
     private readonly List<Func<int, CancellationToken, Task>> _writers = [];
     private Func<int, bool>? _contains;
@@ -55,22 +54,22 @@ internal sealed class WriteLoad(TimeProvider time)
         {
             case WriteTarget.Table:
                 var rows = node.Collections.Database("shop", static schema => new Shop(schema)).Rows;
-                _writers.Add(async (number, token) => await rows.SetAsync(number, Padding, cancellationToken: token));
+                _writers.Add(async (number, token) => await rows.SetAsync(number, _padding, cancellationToken: token));
                 _contains ??= number => rows.TryGetValue(number, out _);
                 break;
             case WriteTarget.Map:
                 var map = node.Collections.Map<int, string>("rows");
-                _writers.Add(async (number, token) => await map.SetAsync(number, Padding, token));
+                _writers.Add(async (number, token) => await map.SetAsync(number, _padding, token));
                 _contains ??= number => map.TryGetValue(number, out _);
                 break;
             case WriteTarget.Queue:
                 var queue = node.Jobs.WorkQueue<string>("rows");
-                _writers.Add(async (_, token) => await queue.EnqueueAsync(Padding, cancellationToken: token));
+                _writers.Add(async (_, token) => await queue.EnqueueAsync(_padding, cancellationToken: token));
                 break;
             default:
                 List<int> applied = [];
                 var group = node.Groups.Join(GroupKey.FromSecret("rows"), () => new Journal(applied));
-                _writers.Add(async (number, token) => await group.ExecuteAsync($"{number} {Padding}", token));
+                _writers.Add(async (number, token) => await group.ExecuteAsync($"{number} {_padding}", token));
                 _applied ??= applied;
                 _contains ??= applied.Contains;
                 break;

@@ -34,6 +34,15 @@ public sealed class LoadSheddingTests : IDisposable
         Assert.Null(load.FindViolation());
     });
 
+    [Theory, InlineData("Table", 1.5), InlineData("Table", 10), InlineData("Queue", 1.5), InlineData("Queue", 10)]
+    public void A_batch_that_outlasts_its_callers_counts_as_overload(string target, double factor) => _world.Run(async () =>
+    {
+        var (load, capacity) = await StartAsync(target, WriteLoad.Link with { Bandwidth = 200_000 }, valueLength: 1000);
+        await load.OfferAsync(factor * capacity, seconds: 40, static _ => 1);
+        AssertGoodput(load, capacity, seconds: 20);
+        Assert.True(IsReported);
+    });
+
     [Theory, MemberData(nameof(Targets))]
     public void Nodes_that_overload_a_group_together_keep_its_useful_rate(string target) => _world.Run(async () =>
     {
@@ -122,6 +131,29 @@ public sealed class LoadSheddingTests : IDisposable
         Assert.Equal((10, 10), (started, finished));
     });
 
+    [Fact]
+    public void The_handler_of_a_shared_subscription_is_never_refused() => _world.Run(async () =>
+    {
+        var (load, capacity) = await StartAsync("Table");
+        var node = _nodes[load.Writers[0]];
+        var rows = node.Collections.Database("shop", static schema => new WriteLoad.Shop(schema)).Rows;
+        var producer = _nodes.First(other => other != node).Streams.Produce<Reading>();
+        var (started, finished) = (0, 0);
+        _ = node.Streams.ProcessAsync<Reading>(async (_, token) =>
+        {
+            await rows.SetAsync(-++started, "reading", cancellationToken: token);
+            finished++;
+        }, new() { Name = "store", MaxAttempts = 1 });
+        await producer.When.Subscribed();
+        var offer = load.OfferAsync(10 * capacity, seconds: 20, static _ => 1);
+        await DelayAsync(8);
+        for (var i = 0; i < 10; i++)
+            await producer.WriteAsync(new Reading(i));
+        await offer;
+        await producer.FlushAsync();
+        Assert.Equal((10, 10), (started, finished));
+    });
+
     [Theory, InlineData(0), InlineData(3)]
     public void A_checked_write_behind_another_one_fails_after_its_own_timeout(double secondsWithoutQuorum) => _world.Run(async () =>
     {
@@ -160,9 +192,9 @@ public sealed class LoadSheddingTests : IDisposable
 
     private Task DelayAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
 
-    private async Task<(WriteLoad Load, int Capacity)> StartAsync(string target)
+    private async Task<(WriteLoad Load, int Capacity)> StartAsync(string target, LinkConditions? link = null, int valueLength = 8000)
     {
-        var load = new WriteLoad(_world.Time);
+        var load = new WriteLoad(_world.Time, valueLength);
         while (_nodes.Count < 3)
         {
             _nodes.Add(await _world.StartAsync("shop", new() { Replicas = 3 }));
@@ -170,8 +202,10 @@ public sealed class LoadSheddingTests : IDisposable
         }
 
         await DelayAsync(15);
-        _world.Links.Default = WriteLoad.Link;
+        _world.Links.Default = link ?? WriteLoad.Link;
         load.Writers = [_nodes.FindIndex(static node => !IsLeader(node))];
         return (load, await load.MeasureCapacityAsync());
     }
+
+    private sealed record Reading(int Number);
 }

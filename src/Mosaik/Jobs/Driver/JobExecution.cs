@@ -142,6 +142,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         var startedAt = driver.Context.Now;
         GroupQuota.HandlerQueue.Value = driver; // lets the handler use the reserves of the queues and quotas
         Current.Value = this;
+        PatientCaller.Mark();
         var span = driver.Telemetry.StartProcess(attempt.Assignment);
         try
         {

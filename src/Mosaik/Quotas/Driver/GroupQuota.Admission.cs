@@ -20,8 +20,6 @@ internal sealed partial class GroupQuota
     /// <summary>The work queue whose job handler is running in the current async flow, or null. Handlers may use the reserves.</summary>
     public static AsyncLocal<object?> HandlerQueue { get; } = new();
 
-    public bool IsCallerJobHandler => HandlerQueue.Value is not null;
-
     public long GetFreeBytes(QuotaReserve reserve) => FindTightestQuota(reserve).FreeBytes;
 
     public void Release(long bytes)

@@ -33,9 +33,6 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
     /// <summary>An estimate of the heap that a waiting call and its caller use in addition to the commands.</summary>
     private const int CallOverheadBytes = 512;
 
-    /// <summary>The commands in flight can form a backlog within the limits too. A commit without a backlog takes less than this time.</summary>
-    private static readonly TimeSpan MaxCommitTime = TimeSpan.FromMilliseconds(500);
-
     private readonly Lock _lock = new();
     private readonly LoadShedder _shedder = new();
     private readonly Queue<GroupCall> _calls = new();
@@ -115,7 +112,7 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
             _shedder.OnExecuted(otherCommands);
             foreach (var call in sheddableCalls)
             {
-                var hadBacklog = _hasBacklog || now - call.Result.StartedAt > MaxCommitTime;
+                var hadBacklog = _hasBacklog || now - call.Result.StartedAt > LoadShedder.MaxCommitTime;
                 _shedder.OnExecuted(call.CommandCount, call.Result.StartedAt, hadBacklog ? call.Result.Patience : null, now);
             }
         }

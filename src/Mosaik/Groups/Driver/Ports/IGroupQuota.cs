@@ -12,9 +12,6 @@ internal interface IGroupQuota
     /// <summary>Whether this node's disk has no room for writes, while a quorum of other voters has. Thread-safe.</summary>
     bool IsDiskFullAlone { get; }
 
-    /// <summary>Whether the calling code runs in a job handler. Thread-safe.</summary>
-    bool IsCallerJobHandler { get; }
-
     /// <summary>Whether all groups could save a snapshot now, and still leave ample disk space for their logs.</summary>
     bool HasRoomForSnapshots { get; }
 

@@ -18,13 +18,16 @@ internal sealed class LoadShedder
     /// <summary>The permitted wait grows by one patience in this many, because only a longer wait can show that the impatient callers have left.</summary>
     private const int ProbeDivisor = 96;
 
+    /// <summary>The writes in flight can form a backlog too, as on a slow link. A commit without a backlog takes less than this time.</summary>
+    public static readonly TimeSpan MaxCommitTime = TimeSpan.FromMilliseconds(500);
+
     private readonly OverloadDetector _overload = new();
     private Round _round;
     private TimeSpan _provenAt;
     private double _rate; // this queue's executed writes per second
     private double _firstCommitRate; // the whole group's commits per second when the overload began
 
-    /// <summary>The group's commit index, if the owner cannot tell a backlog from slow commits. It includes the writes of the other nodes.</summary>
+    /// <summary>Counts the committed writes, whose rate tells a backlog from slow commits. A call queue includes the writes of the other nodes.</summary>
     public double CommitIndex { get; set; }
 
     /// <summary>Returns whether a new call must be refused, given the number of writes that are waiting or in flight.</summary>

@@ -120,7 +120,7 @@ internal sealed partial class QueueClient
         var isWrite = call.Job is not null || call.Query.Verb == ClientVerb.Cancel;
         if (isWrite)
             TransactionGuard.CheckWrite(Context.Budget);
-        var isSheddable = call.Job is not null && cancellationToken.CanBeCanceled && _isConnected && GroupQuota.HandlerQueue.Value is null;
+        var isSheddable = call.Job is not null && cancellationToken.CanBeCanceled && _isConnected && !PatientCaller.IsCurrent;
         var wasIdle = Update(core =>
         {
             if (_isClosed)

@@ -83,8 +83,10 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
         foreach (var request in _batch)
         {
             // A canceled request of the batch was canceled after it was sent.
-            var isWasted = request.IsCanceled && OverloadDetector.HasWaitedTooLong(request.StartedAt, sentAt, now);
-            _lanes[request.LaneId].Shedder.OnExecuted(count: 1, request.StartedAt, isWasted ? sentAt - request.StartedAt + ((now - sentAt) / 2) : null, now);
+            var isWasted = request.IsCanceled && (now - sentAt > LoadShedder.MaxCommitTime || OverloadDetector.HasWaitedTooLong(request.StartedAt, sentAt, now));
+            var shedder = _lanes[request.LaneId].Shedder;
+            shedder.CommitIndex++;
+            shedder.OnExecuted(count: 1, request.StartedAt, isWasted ? sentAt - request.StartedAt + ((now - sentAt) / 2) : null, now);
         }
     }
 

@@ -185,6 +185,7 @@ internal sealed partial class MemberDriver<T> : IMemberDriver
 
     private async Task RunWorkerAsync()
     {
+        PatientCaller.Mark();
         MemberCore<T>.Item? item = null;
         var outcome = MessageOutcome.Finished;
         while (true)
