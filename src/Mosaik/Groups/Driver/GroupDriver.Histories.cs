@@ -86,12 +86,10 @@ internal sealed partial class GroupDriver
         return refusalReason;
     }
 
-    /// <summary>
-    /// Updates the history's id and timestamps in each event loop iteration (step). Runs after the Raft core is flushed and before the journal
-    /// is written, so that this metadata reaches the disk before the history's log entries.
-    /// </summary>
+    /// <summary>Updates the history's id and timestamps in each event loop iteration (step).</summary>
     private void UpdateHistory()
     {
+        CheckStage(Stage.History);
         if (Gate is not { } gate)
             return;
         gate.EndStep(_context.Now, _effects.Current);

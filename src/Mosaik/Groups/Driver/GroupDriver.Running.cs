@@ -182,18 +182,6 @@ internal sealed partial class GroupDriver
         _components.Machine.BuiltIn?.SetReplaying(isReplaying: false);
     }
 
-    /// <summary>
-    /// Disconnects (suspends) the member after a configuration conflict or a disk problem. If the member must restart, fails the pending calls
-    /// of its Raft core (retires it). In both cases the step's messages must not be sent, so this method runs first.
-    /// </summary>
-    private void SuspendOrRetireIfNeeded()
-    {
-        _localMember.HandleHistoryChanges();
-        _localMember.UpdateSuspension(_bonds);
-        if (_localMember.MustRestart)
-            _core.Retire(_context.Now, _effects.Current);
-    }
-
     private void UpdateQuota() => QuotaPort.Update(
         _core, LogBytes, isCompactionEnabled: HasSnapshots,
         diskBytes: Journal?.StoredBytes ?? 0, isSavingSnapshot: Journal is { IsSavingSnapshot: true });

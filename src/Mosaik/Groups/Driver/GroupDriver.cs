@@ -194,57 +194,6 @@ internal sealed partial class GroupDriver : IBondObserver
     // A node is excluded if it is suspended, or isolated only by its peers' connection limits. It must then not become the leader.
     void IBondObserver.OnExclusionChanged(bool isExcluded) => _core.SetIsolatedByConnectionLimit(isExcluded, _context.Now, _effects.Current);
 
-    /// <summary>Runs one step and returns its effects, or null if they must wait until the term and the vote have been persisted.</summary>
-    private RaftEffects? Step()
-    {
-        using var step = _loop.Enter();
-        _context.StepBudget.BeginStep();
-
-        // 1. Pass the inputs to the core. Its timeouts are extended while many groups overload the node, or while votes are slow to persist.
-        _core.SetTimeoutExtension(_context.TimeoutExtension + (Journal?.VoteBackoff.Extension ?? TimeSpan.Zero));
-        PollSharedHeartbeats();
-        if (Journal?.Advance() is { } durableState)
-            _core.OnDurable(durableState, _context.Now, _effects.Current);
-        _localMember.UpdateSuspension(_bonds);
-        _loop.RunItems(); // the work that other threads have posted
-        ProcessCatalogChanges();
-        if (IsWaitingForDisk)
-            _bonds.Advance(); // only maintain the connections; messages and calls stay queued until the disk has caught up
-        else
-            ProcessInputs();
-        _lagMonitor.Advance(_core, _bonds, _effects.Current, IsWaitingForDisk);
-        _context.Loading.FollowTransfer((long)(_core.CatchUp?.SnapshotBytes ?? 0), _core.IsOnline);
-
-        // 2. Let the core append and replicate the new commands as one batch.
-        var previousLastIndex = _core.LogPosition.Index;
-        _core.Mesh.WantsAllBonds = !IsBuiltInMachine || Volatile.Read(ref _repairCount) > 0; // applications use Group.Bonds as a member list
-        _core.Flush(_context.Now, _effects.Current, hasMoreCommands: CallQueue.HasPendingCommand);
-        _hasBacklog = _core.HasBacklog;
-        _bonds.ApplyMesh(_core.Mesh);
-        if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > previousLastIndex)
-            _calls.OnBatchAppended(_core.LogPosition.Index);
-        UpdateHistory(); // before Persist, so that a history's id reaches the disk before its entries
-        _retainedLogBudget.Enforce(_core);
-
-        // 3. Start the disk writes. Only Persist can delay the effects.
-        Journal?.RecordVoters(_core.VoterRecords);
-        Journal?.HasBackup = BackupPort is { HasHistory: true };
-        Journal?.Persist(_effects.Current.Write, AllowsEarlySnapshots);
-        if (Journal?.TakeBackupCheck() is { } check)
-            BackupPort?.StartCheck(check);
-        UpdateFinalSnapshot();
-        UpdateQuota();
-        SuspendOrRetireIfNeeded();
-        _isAwaitingFsync = Journal is { MustSync: true };
-        Journal?.VoteBackoff.Update(_isAwaitingFsync, hasCommittedInTerm: _core.Committed.Term == _core.Term, _context.Now);
-        if (_isAwaitingFsync)
-            return null;
-
-        // 4. Attach the status to publish. It shows the node as suspended if the group needs a later release (feature level).
-        var status = _localMember.AnnounceAndGetStatus(_core);
-        return _effects.Complete(_bonds.WithFeatureLevelSuspension(status));
-    }
-
     /// <summary>Passes received messages and queued calls to the core, and lets each component run its due timers (<c>Advance</c>).</summary>
     private void ProcessInputs()
     {
