@@ -75,8 +75,8 @@ internal sealed class KeyFormIndex(IKeyForms forms, Tree<StoredItem> items, Tree
 /// </summary>
 internal sealed class KeyFormIndexer
 {
+    private readonly SharedComputation<KeyFormIndex> _build = new();
     private volatile KeyFormIndex? _latest;
-    private volatile Lazy<KeyFormIndex>? _build; // lets concurrent first lookups share their work; threads that race only repeat it
 
     public long HeapBytes => _latest?.HeapBytes ?? 0;
 
@@ -94,15 +94,6 @@ internal sealed class KeyFormIndexer
     /// <summary>Discards the index, because the replica replaces all its items.</summary>
     public void Reset() => _latest = null;
 
-    private KeyFormIndex Build(IKeyForms forms, Tree<StoredItem> items)
-    {
-        try
-        {
-            return _latest = (_build ??= new(() => new KeyFormIndex(forms, items: default, otherForms: default).MoveTo(items))).Value;
-        }
-        finally
-        {
-            _build = null;
-        }
-    }
+    private KeyFormIndex Build(IKeyForms forms, Tree<StoredItem> items) =>
+        _build.StartOrJoin(() => _latest = new KeyFormIndex(forms, items: default, otherForms: default).MoveTo(items));
 }

@@ -52,8 +52,8 @@ internal sealed class StaleIndexView(StaleEntries entries, StaleIndexView.Filter
     /// <summary>Serves all states between two range removals. Each result is derived from the previous one, so the readers do the work only once.</summary>
     internal sealed class Filter(IndexDefinition definition)
     {
+        private readonly SharedComputation<Result> _start = new();
         private volatile Result? _latest;
-        private volatile Lazy<Result>? _start; // lets concurrent first readers share their work; threads that race only repeat it
 
         public Tree<StoredItem> Apply(StaleEntries stale)
         {
@@ -71,17 +71,7 @@ internal sealed class StaleIndexView(StaleEntries entries, StaleIndexView.Filter
             return (_latest = new(stale, exact.Freeze())).Exact;
         }
 
-        private Result StartOrJoin(StaleEntries stale)
-        {
-            try
-            {
-                return _latest = (_start ??= new(() => new Result(stale, Start(stale)))).Value;
-            }
-            finally
-            {
-                _start = null; // the next reader starts over if this one has run out of memory
-            }
-        }
+        private Result StartOrJoin(StaleEntries stale) => _start.StartOrJoin(() => _latest = new Result(stale, Start(stale)));
 
         private Tree<StoredItem> Start(StaleEntries stale)
         {
