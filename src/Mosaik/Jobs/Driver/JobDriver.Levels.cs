@@ -14,11 +14,12 @@ namespace Mosaik.Jobs.Driver;
 // failed activation does not fail other calls.
 internal sealed partial class JobDriver
 {
-    private static readonly TimeSpan LevelRequestInterval = TimeSpan.FromSeconds(5), RepairPollInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan LevelRequestInterval = TimeSpan.FromSeconds(5);
 
     // All requests of this process and the renewal of its lease wait meanwhile.
     private static readonly TimeSpan LevelFourTimeout = TimeSpan.FromSeconds(2);
 
+    private readonly List<(ulong ReceiptToken, Signal Repaired)> _repairWaiters = []; // one for each running call of WaitForRepairAsync
     private PendingLevelActivation? _activation;
     private TimeSpan _nextLevelRequestAt, _nextLevelFourRequestAt;
 
@@ -44,10 +45,21 @@ internal sealed partial class JobDriver
         await Group.ActivateFeatureLevelAsync(JobLimits.UnsubscribedLevel, cancellationToken).ConfigureAwait(false);
 
         // Concurrent repairs would enqueue a job twice, so the leader comes first, and each forwarder waits for a different time.
-        var adoptAt = Context.Now + (JobSessionCore.RepairDelay * (3 + (2 * Context.Random.NextDouble())));
-        var pause = new Signal(Context.Scheduler, Context.TimeProvider);
-        while (AwaitsRepair() && Context.Now < adoptAt)
-            await pause.WaitAsync(RepairPollInterval, cancellationToken).ConfigureAwait(false);
+        var adoptionDelay = JobSessionCore.RepairDelay * (3 + (2 * Context.Random.NextDouble()));
+        var repaired = new Signal(Context.Scheduler, Context.TimeProvider);
+        lock (SyncRoot)
+            _repairWaiters.Add((receiptToken, repaired));
+        try
+        {
+            if (AwaitsRepair())
+                await repaired.WaitAsync(adoptionDelay, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            lock (SyncRoot)
+                _repairWaiters.Remove((receiptToken, repaired));
+        }
+
         lock (SyncRoot)
             _session.AdoptDroppedJobs(receiptToken);
         await ActivateFeatureLevelAndCatchUpAsync(cancellationToken).ConfigureAwait(false); // a repair follows each command
@@ -57,6 +69,16 @@ internal sealed partial class JobDriver
         {
             lock (SyncRoot)
                 return _session.AwaitsRepair(receiptToken);
+        }
+    }
+
+    /// <summary>Wakes the forwarders whose receipts await no repair any more. Runs under the lock, whenever the replica has changed.</summary>
+    private void NotifyRepairWaiters()
+    {
+        foreach (var (receiptToken, repaired) in _repairWaiters)
+        {
+            if (!_session.AwaitsRepair(receiptToken))
+                repaired.Set();
         }
     }
 

@@ -216,6 +216,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         lock (SyncRoot)
         {
             _session.InstallReplica(replica, Context.Now);
+            NotifyRepairWaiters();
 
             // The waiters are callers that await a job's result, which requires level 2. A replica at level 1 must therefore have been
             // reset. It lacks their jobs, which NotifyWaiters would wrongly report as finished.
@@ -259,6 +260,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             {
                 driver._session.Apply(command, context.Time.ToUnixTimeMilliseconds(), driver.Context.Now);
                 driver.NotifyWaiters(driver._session.Replica.FinishedIds);
+                driver.NotifyRepairWaiters();
             }
 
             for (var i = loggedCount; i < replica.UnsubscribedTypes.Count; i++)
