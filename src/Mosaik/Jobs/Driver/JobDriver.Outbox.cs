@@ -20,13 +20,12 @@ internal sealed partial class JobDriver
             return _session.Replica.Predict(row, precedingBytes, _session.Admission);
     }
 
-    /// <summary>Submits a batch from an outbox. Afterwards, the outbox's receipt in the local replica shows the result.</summary>
-    public async ValueTask ForwardAsync(OutboxBatch batch, bool outboxUsesNodeQuota, CancellationToken cancellationToken)
+    /// <summary>Submits a batch from an outbox, with the summaries of its rows. The outbox's receipt in the local replica then shows the result.</summary>
+    public async ValueTask ForwardAsync(OutboxBatch batch, RowSummary[] rows, bool outboxUsesNodeQuota, CancellationToken cancellationToken)
     {
         var request = new JobControl(ControlVerb.Forward) { Batch = batch };
         if (request.GetFeatureLevel() == JobLimits.CancellationLevel)
             await ActivateCancellationsAsync(cancellationToken).ConfigureAwait(false);
-        var rows = Array.ConvertAll(batch.Jobs, static job => RowSummary.Create(job.Id, job.Job));
         Array.ForEach(rows, row => UseType(row.Details.Type));
         var bytes = rows.Sum(row => Predict(row, precedingBytes: 0).Growth);
         await Group.Quota.AdmitAsync(bytes, request, control => ExecuteControlAsync(control, cancellationToken), getReserve: _ => GetReserve())

@@ -1,10 +1,9 @@
-using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Networking.Driver;
 using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver.Outbox;
 
-// Sends rows for job control, whose caller may have a transaction that blocks all writes to the outbox, as every SQLite transaction does.
+// Limits the waits of job control, whose caller may have a transaction that blocks all writes to the outbox, as every SQLite transaction does.
 // The call must therefore not depend on its last acknowledgement, or on a forwarder that waits for the lock. The queue's receipt is
 // enough to keep the rows from being enqueued again.
 internal sealed partial class OutboxLane
@@ -12,40 +11,13 @@ internal sealed partial class OutboxLane
     // How long job control waits for a step that only saves work.
     private static readonly TimeSpan OptionalStepTimeout = TimeSpan.FromMilliseconds(500);
 
-    private async ValueTask<bool> TrySendBesideLockAsync(
-        JobDriver queue, IEnumerable<UInt128> rowIds, Func<OutboxPage, ValueTask> send, CancellationToken token)
-    {
-        var ids = rowIds.Except(queue.Read(static replica => replica.Receipts.ToArray()).SelectMany(static receipt => receipt.Ids)).ToList();
-        using var turn = ids.Count == 0 ? null : await TryTakeTurnAsync(token).ConfigureAwait(false);
-        while (ids.Count > 0)
-        {
-            // The first read of an address writes its cursor.
-            var chunk = ids.Take(OutboxBatch.MaxJobs).ToHashSet();
-            if (await RequireAsync(store.ReadAsync(address, chunk, token).AsTask()).ConfigureAwait(false) is not { } page)
-            {
-                ids.RemoveAll(chunk.Contains);
-                continue;
-            }
-
-            await send(page).ConfigureAwait(false);
-            if (CreateAck(queue, page) is not { } ack)
-                return false;
-            ids = [.. ids.Except(ack.Ids)];
-            var acknowledgement = AcknowledgeAsync(queue, page, token);
-            if (ids.Count == 0)
-                await WaitOrAbandonAsync(acknowledgement, OptionalStepTimeout, token).ConfigureAwait(false);
-            else if (await RequireAsync(acknowledgement).ConfigureAwait(false) is null)
-                return false;
-        }
-
-        return true;
-
-        async Task<T> RequireAsync<T>(Task<T> step) => await WaitOrAbandonAsync(step, queue.Options.WriteTimeout, token).ConfigureAwait(false)
+    /// <summary>Awaits a step that the call needs, with a time limit if the caller may hold a lock of the outbox.</summary>
+    private async ValueTask<T> RequireAsync<T>(JobDriver queue, Task<T> step, bool mayHoldLock, CancellationToken token) =>
+        !mayHoldLock || await WaitOrAbandonAsync(step, queue.Options.WriteTimeout, token).ConfigureAwait(false)
             ? await step.ConfigureAwait(false)
             : throw new TimeoutException(
                 $"A job of the work queue \"{queue.Name}\" was not canceled, because the outbox of {store.Name} was locked or slow for the queue's "
                 + "WriteTimeout. Inside a transaction, call db.Cancel instead of CancelAsync, or repeat the call after the commit.");
-    }
 
     private async ValueTask<IDisposable?> TryTakeTurnAsync(CancellationToken token)
     {

@@ -34,9 +34,9 @@ internal sealed partial class OutboxLane(IOutboxStore store, string address, Gro
             {
                 if (await store.ReadAsync(address, wasBlocked ? 1 : OutboxBatch.MaxJobs, stopToken).ConfigureAwait(false) is not { } page)
                     break;
-                if (!wasBlocked && CanSendInOrder(queue, page))
+                if (!wasBlocked && page.SummarizeBatch() is var summaries && CanSendInOrder(queue, page, summaries))
                 {
-                    if (await SendAsync(queue, page, stopToken).ConfigureAwait(false) is null)
+                    if (!await TrySendAsync(queue, page, summaries, stopToken).ConfigureAwait(false))
                         return false;
                     continue;
                 }
@@ -44,7 +44,7 @@ internal sealed partial class OutboxLane(IOutboxStore store, string address, Gro
                 // An empty batch expires ids, and completes the acknowledgement of a forwarder that has stopped.
                 var time = queue.QuorumUnixTimeMs;
                 if (CreateAck(queue, page) is not null || queue.Read(replica => replica.HasExpiredItems(time)))
-                    await SendAsync(queue, page with { Rows = [] }, stopToken).ConfigureAwait(false);
+                    await TrySendAsync(queue, page with { Rows = [] }, summaries: [], stopToken).ConfigureAwait(false);
             }
 
             var (rows, _) = await ScanAsync(stopToken).ConfigureAwait(false);
@@ -107,12 +107,9 @@ internal sealed partial class OutboxLane(IOutboxStore store, string address, Gro
 
     private long GetFreeQuotaBytes(JobDriver queue) => queue.Group.Quota.GetFreeBytes(store.SharesQuota ? QuotaReserve.Quarter : QuotaReserve.None);
 
-    private bool CanSendInOrder(JobDriver queue, OutboxPage page)
-    {
-        var count = OutboxPage.CountJobsThatFit(page.Rows.Select(static row => row.Job.Length));
-        var selector = new RowSelectorCore([.. page.Rows.Take(count).Select(static row => RowSummary.Create(row.Id, row.Job))], queue.Predict);
-        return queue.QuorumUnixTimeMs - page.Rows[0].CreatedAt < BacklogAgeMs && selector.TakeBatch(GetFreeQuotaBytes(queue)).Count == count;
-    }
+    private bool CanSendInOrder(JobDriver queue, OutboxPage page, RowSummary[] summaries) =>
+        queue.QuorumUnixTimeMs - page.Rows[0].CreatedAt < BacklogAgeMs
+        && new RowSelectorCore(summaries, queue.Predict).TakeBatch(GetFreeQuotaBytes(queue)).Count == summaries.Length;
 
     /// <summary>Forwards the cancellations among the rows together with the jobs that they cancel, and returns the other rows.</summary>
     private async ValueTask<List<RowSummary>> ForwardCancellationsAsync(JobDriver queue, List<RowSummary> rows, bool isJobControl, CancellationToken token)
@@ -130,42 +127,55 @@ internal sealed partial class OutboxLane(IOutboxStore store, string address, Gro
     private async ValueTask<bool> TrySendAllAsync(
         JobDriver queue, IEnumerable<UInt128> rowIds, Func<OutboxPage, ValueTask> send, bool isJobControl, CancellationToken token)
     {
-        if (isJobControl && store.HasLocks)
-            return await TrySendBesideLockAsync(queue, rowIds, send, token).ConfigureAwait(false);
-        foreach (var chunk in rowIds.Chunk(OutboxBatch.MaxJobs))
+        var mayHoldLock = isJobControl && store.HasLocks; // see OutboxLane.Locks.cs
+        if (mayHoldLock)
+            rowIds = rowIds.Except(queue.Read(static replica => replica.Receipts.ToArray()).SelectMany(static receipt => receipt.Ids));
+        var allIds = rowIds.ToArray();
+        var remainingIds = allIds.ToHashSet();
+        using var optionalTurn = mayHoldLock && allIds.Length > 0 ? await TryTakeTurnAsync(token).ConfigureAwait(false) : null;
+        foreach (var chunk in allIds.Chunk(OutboxBatch.MaxJobs))
         {
-            using var turn = await _senders.WaitAsync(token).ConfigureAwait(false);
-            var ids = chunk.ToHashSet();
-            while (ids.Count > 0 && await store.ReadAsync(address, ids, token).ConfigureAwait(false) is { } page)
+            using var turn = mayHoldLock ? null : await _senders.WaitAsync(token).ConfigureAwait(false);
+
+            // Even a read can wait for a lock, because the first read of an address writes its cursor.
+            while (chunk.Where(remainingIds.Contains).ToHashSet() is { Count: > 0 } ids
+                && await RequireAsync(queue, store.ReadAsync(address, ids, token).AsTask(), mayHoldLock, token).ConfigureAwait(false) is { } page)
             {
                 await send(page).ConfigureAwait(false);
-                if (await AcknowledgeAsync(queue, page, token).ConfigureAwait(false) is not { } ack)
+                if (CreateAck(queue, page) is not { } ack)
                     return false;
-                ids.ExceptWith(ack.Ids);
+                remainingIds.ExceptWith(ack.Ids);
+                var acknowledgement = TryAcknowledgeAsync(queue, ack, token);
+                if (mayHoldLock && remainingIds.Count == 0)
+                    await WaitOrAbandonAsync(acknowledgement, OptionalStepTimeout, token).ConfigureAwait(false);
+                else if (!await RequireAsync(queue, acknowledgement, mayHoldLock, token).ConfigureAwait(false))
+                    return false;
             }
+
+            remainingIds.ExceptWith(chunk); // another forwarder has delivered any other rows
         }
 
         return true;
     }
 
-    /// <summary>Returns null if the queue has accepted nothing. The acknowledged batch may be that of another forwarder.</summary>
-    private async Task<OutboxAck?> SendAsync(JobDriver queue, OutboxPage page, CancellationToken token)
+    /// <summary>Returns false if the queue has accepted nothing. The acknowledged batch may be that of another forwarder.</summary>
+    private async Task<bool> TrySendAsync(JobDriver queue, OutboxPage page, RowSummary[] summaries, CancellationToken token)
     {
-        await ForwardAsync(queue, page, token).ConfigureAwait(false);
-        return await AcknowledgeAsync(queue, page, token).ConfigureAwait(false);
+        await ForwardAsync(queue, page, token, summaries).ConfigureAwait(false);
+        return CreateAck(queue, page) is { } ack && await TryAcknowledgeAsync(queue, ack, token).ConfigureAwait(false);
     }
 
-    private ValueTask ForwardAsync(JobDriver queue, OutboxPage page, CancellationToken token) =>
-        queue.ForwardAsync(page.CreateBatch(context.Random.NextUInt64(), queue.QuorumUnixTimeMs), store.SharesQuota, token);
+    private ValueTask ForwardAsync(JobDriver queue, OutboxPage page, CancellationToken token, RowSummary[]? summaries = null) => queue.ForwardAsync(
+        page.CreateBatch(context.Random.NextUInt64(), queue.QuorumUnixTimeMs), summaries ?? page.SummarizeBatch(), store.SharesQuota, token);
 
-    private async Task<OutboxAck?> AcknowledgeAsync(JobDriver queue, OutboxPage page, CancellationToken token)
+    private async Task<bool> TryAcknowledgeAsync(JobDriver queue, OutboxAck ack, CancellationToken token)
     {
-        if (CreateAck(queue, page) is not { } ack || !await queue.WaitForRepairAsync(ack.Token, token).ConfigureAwait(false))
-            return null;
+        if (!await queue.WaitForRepairAsync(ack.Token, token).ConfigureAwait(false))
+            return false;
         var isRestoreDetected = await store.AcknowledgeAsync(ack, token).ConfigureAwait(false);
         if (isRestoreDetected) // the outbox and the queue disagree about the last batch, as after restoring one from a backup
             JobsLog.HistoriesDiffer(queue.Logger, store.Name, queue.Name);
-        return ack;
+        return true;
     }
 
     /// <summary>Reads a backlog that is too long for the cache. One call runs at a time, so that job control cannot overload a database.</summary>

@@ -16,6 +16,8 @@ namespace Mosaik.Jobs.Protocol.Outbox;
 /// <param name="Rows">The rows, oldest first.</param>
 internal sealed record OutboxPage(string Queue, OutboxCursor Cursor, OutboxRow[] Rows)
 {
+    private IEnumerable<OutboxRow> BatchRows => Rows.Take(CountJobsThatFit(Rows.Select(static row => row.Job.Length)));
+
     /// <summary>Returns how many of the jobs with the given sizes fit into one batch. The first job always fits.</summary>
     public static int CountJobsThatFit(IEnumerable<int> sizes)
     {
@@ -40,9 +42,11 @@ internal sealed record OutboxPage(string Queue, OutboxCursor Cursor, OutboxRow[]
     // Each job carries the milliseconds that it has waited in the outbox, which are subtracted from its delay.
     public OutboxBatch CreateBatch(ulong random, long wallTime) => new(Cursor.OutboxId, Cursor.Token, random | 1,
     [
-        .. Rows.Take(CountJobsThatFit(Rows.Select(static row => row.Job.Length)))
-            .Select(row => new OutboxJob(row.Id, row.Job, Math.Clamp(wallTime - row.CreatedAt, 0, JobLimits.MaxDelayMs))),
+        .. BatchRows.Select(row => new OutboxJob(row.Id, row.Job, Math.Clamp(wallTime - row.CreatedAt, 0, JobLimits.MaxDelayMs))),
     ]);
+
+    /// <summary>Decodes the rows that <see cref="CreateBatch"/> includes.</summary>
+    public RowSummary[] SummarizeBatch() => [.. BatchRows.Select(static row => RowSummary.Create(row.Id, row.Job))];
 
     /// <summary>
     /// Acknowledges the batch that the receipt describes. Returns null if the receipt still matches the cursor: the queue was full and has
