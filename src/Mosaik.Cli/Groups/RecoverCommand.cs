@@ -9,8 +9,7 @@ namespace Mosaik.Cli.Groups;
 internal static class RecoverCommand
 {
     public const string NextSteps =
-        "Next, start this member, followed by the others, which set their files aside and fetch the data from it. "
-        + "If they run a version without history ids, first move this group's directory out of their data directories.";
+        "Next, start this member, followed by the others, which set their files aside and fetch the data from it.";
 
     public static Command Create()
     {

@@ -16,7 +16,7 @@ internal enum AccessKind
 /// <remarks>
 /// The replicated lock table supports only exclusive locks. An access request is therefore stored as an exclusive lock with a unique name.
 /// The table grants that lock immediately, with an increasing fencing token. The tokens order the requests for a resource into a queue.
-/// Older nodes replicate, snapshot and expire the request like any other lock.
+/// The replicas store, snapshot and expire the request like any other lock.
 /// </remarks>
 /// <param name="Kind">The kind of access.</param>
 /// <param name="Resource">Identifies the semaphore or the reader-writer lock.</param>

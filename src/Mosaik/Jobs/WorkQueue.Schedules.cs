@@ -23,7 +23,7 @@ public sealed partial class WorkQueue<T>
     /// </exception>
     /// <exception cref="InvalidOperationException">This application declares the name with <c>AddRecurringJob</c>.</exception>
     /// <exception cref="WorkQueueFullException">The queue has no space for the schedule.</exception>
-    /// <exception cref="GroupOfflineException">The queue has no quorum, or a member runs an older version of Mosaik.</exception>
+    /// <exception cref="GroupOfflineException">The queue has no quorum, or cannot activate the feature level of this call.</exception>
     public ValueTask SetScheduleAsync(
         string name, string cron, T value, TimeZoneInfo? timeZone = null, ScheduleOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -41,7 +41,7 @@ public sealed partial class WorkQueue<T>
     /// <param name="name">The name of the schedule.</param>
     /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>
     /// <returns>False if the schedule does not exist.</returns>
-    /// <exception cref="GroupOfflineException">The queue has no quorum, or a member runs an older version of Mosaik.</exception>
+    /// <exception cref="GroupOfflineException">The queue has no quorum, or cannot activate the feature level of this call.</exception>
     public ValueTask<bool> TriggerScheduleAsync(string name, CancellationToken cancellationToken = default) =>
         DriverOrThrow.Schedules.TriggerAsync(name, cancellationToken);
 

@@ -10,7 +10,7 @@ namespace Mosaik.Monitoring;
 /// </summary>
 /// <remarks>
 /// A node builds its report from existing counters, and responds only to nodes in the same network. A node does not respond if
-/// <see cref="NetworkOptions.SharesStatus"/> is false, or if it runs Rust mosaik or an old version of this library.
+/// <see cref="NetworkOptions.SharesStatus"/> is false, or if it runs Rust mosaik.
 /// </remarks>
 public sealed class NetworkMonitor
 {

@@ -19,8 +19,8 @@ public readonly record struct TableCheckpoint
     // - Remaining (14 bits): the reader is in the middle of a transaction, of which this many changes remain.
     // - Scan lag (24 bits): the reader is still receiving all rows (a scan) after a reset. If the reset was at revision 90 and the table is
     //   at revision 100, the lag is 10. Without a scan, all 24 bits are set (NoScanLag).
-    // Older versions of Mosaik parse exactly three numbers, so the extended and wide formats pack the progress into unused high bits. A
-    // version that does not know the format then resets the feed instead of failing (docs/protocol/tables.md#change-feed).
+    // Every format has exactly three numbers, so the extended and wide formats pack the progress into unused high bits
+    // (docs/protocol/tables.md#change-feed).
     private const int RemainingBits = 14, ScanLagBits = 24;
     private const ulong MaxRemaining = (1 << RemainingBits) - 1, NoScanLag = (1 << ScanLagBits) - 1;
 

@@ -12,7 +12,7 @@ internal static class RestoreRolloutScenarios
     private const string ActsOnce = "RestoreFrom never rolls data back", NoDeletion = "no message suggests deleting a backup";
 
     public static IWorld World { get; } = new BackupWorldKind(
-        "restore-rollouts", "only some replicas have RestoreFrom, with different values, earlier releases, crashes and partitions",
+        "restore-rollouts", "only some replicas have RestoreFrom, with different values, crashes and partitions",
         RollOutAsync, DisagreeAsync, DisagreeUnderFaultsAsync, LoseRestorerAsync, DisagreeUnderFaultsAsync);
 
     // As Kubernetes does: one pod gets the setting, and the next one only when that pod is ready.

@@ -296,7 +296,7 @@ internal sealed partial class BackupReader(BackupClient client)
         if (!hasExpiredData && index.Epochs is [{ Name.Number: 1 } firstEpoch, ..])
         {
             var history = firstEpoch.Record.History;
-            var tracksFirstWrite = history.CreatedAt > 0; // false for a group that an older release created
+            var tracksFirstWrite = history.CreatedAt > 0; // false for a group that was created without a history id
             if (tracksFirstWrite && (history.AwaitsFirstWrite || maxTime < history.FirstWriteAt + MaxLagMs))
                 return new RestorePoint(index, firstEpoch, Math.Min(maxTime, firstEpoch.Record.CreatedAt)) { EndTime = firstEpoch.Record.CreatedAt };
         }

@@ -16,7 +16,7 @@ namespace Mosaik.Backups.Driver;
 internal sealed class LogMerger(
     BackupReader reader, EpochName epoch, BackupLimits limits, Action<LogObjectName, int> onMerged, Action<LogObjectName> onDamaged)
 {
-    // Bounds the duration of a pass. Older objects, such as those of an earlier release, stay as they are until they expire.
+    // Bounds the duration of a pass. Older objects stay as they are until they expire.
     private const int MaxObjectsPerPass = 2000;
 
     private ulong _finishedIndex; // the objects up to this log index need no further work

@@ -166,7 +166,7 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         return plan with { Predecessor = predecessor };
     }
 
-    // A cluster of an earlier release answers no challenge, so only its uploads reveal it.
+    // A running cluster reveals itself by its uploads, or by its answer to the challenge.
     private async Task<WriterActivity> ObserveWriterAsync(BackupReader destination, BackupIndex? index, CancellationToken stopToken)
     {
         var uploads = index is { Epochs.Count: > 0 }

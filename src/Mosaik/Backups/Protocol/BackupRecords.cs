@@ -61,13 +61,13 @@ internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long CreatedAt
 /// <param name="AppliedRestoreDigest">
 /// The <see cref="BackupLocation.Digest"/> of the writer's <c>RestoreFrom</c> setting, or zero. It prevents the same restore from being repeated.
 /// </param>
-/// <param name="FencesPredecessors">Whether the replaced histories must stop serving. Earlier releases omit the field.</param>
+/// <param name="FencesPredecessors">Whether the replaced histories must stop serving. Old records lack the field.</param>
 internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string Name, string Label, UniqueId AppliedRestoreDigest, bool FencesPredecessors = true)
 {
-    /// <summary>Whether the restore counts as applied only once its <see cref="RestoreCommit"/> exists. Earlier releases omit the field.</summary>
+    /// <summary>Whether the restore counts as applied only once its <see cref="RestoreCommit"/> exists. Old records lack the field.</summary>
     public bool AwaitsCommit { get; init; }
 
-    /// <summary>Whether that commit counts only if it lists this history, or if the history has its own. Earlier releases omit the field.</summary>
+    /// <summary>Whether that commit counts only if it lists this history, or if the history has its own. Old records lack the field.</summary>
     public bool MustBeListed { get; init; }
 
     public static EpochRecord? Decode(ReadOnlySpan<byte> body)

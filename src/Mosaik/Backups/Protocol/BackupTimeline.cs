@@ -9,7 +9,7 @@ namespace Mosaik.Backups.Protocol;
 /// </remarks>
 internal sealed class BackupTimeline
 {
-    // Earlier releases repeat the highest timestamp while the clock is below it. Tolerated clock skew affects fewer objects than this.
+    // Old backups repeat the highest timestamp while the clock was below it. Tolerated clock skew affects fewer objects than this.
     private const int MinStalledObjects = 4;
 
     private readonly List<LogObjectName> _objects;

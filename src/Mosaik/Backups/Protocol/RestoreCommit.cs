@@ -6,7 +6,7 @@ namespace Mosaik.Backups.Protocol;
 
 /// <summary>The object that commits a restore of all groups (docs/protocol/continuous-backup.md#committing-a-restore).</summary>
 /// <param name="Time">When the restore was committed, in Unix milliseconds.</param>
-/// <param name="Histories">The <see cref="GetId"/> of each history that was running then. Empty for a running cluster, and in earlier releases.</param>
+/// <param name="Histories">The <see cref="GetId"/> of each history that was running then. Empty for a running cluster, and in old records.</param>
 internal sealed record RestoreCommit(long Time, IReadOnlyList<ulong> Histories)
 {
     public const int MaxHistories = 1024;

@@ -54,7 +54,7 @@ internal static class RestorePlanCore
     public static bool IsReplaced(BackupIndex index, GroupHistory history) =>
         index.Epochs is [.., var latest] && latest.Record.History.Supersedes(history.Id) && !index.CanStartEpoch(history, isStateless: false);
 
-    /// <summary>Whether a history must stop serving. An upgrade must not turn a conflict that an earlier release only reported into an outage.</summary>
+    /// <summary>Whether a history must stop serving. A conflict with an old record, which fences nothing, must not become an outage.</summary>
     /// <remarks><paramref name="wasCurrent"/> means that this process has seen the backup before the replacement, so the conflict is new.</remarks>
     public static bool MustFence(BackupIndex index, GroupHistory history, bool wasCurrent = false) =>
         IsReplaced(index, history) && (wasCurrent || index.Epochs[^1].Record.FencesPredecessors || history.ActiveHold is { State: HoldState.Replaced });

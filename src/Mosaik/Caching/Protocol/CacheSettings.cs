@@ -62,7 +62,7 @@ internal sealed record CacheSettings
     public int MaxEntryBytes => (int)Math.Min(MaxValueBytes, MaxBytes / 4);
 
     /// <summary>
-    /// The interval of heartbeats that repeat what all members know. It is doubled only if a node of an earlier release, which waits
+    /// The interval of heartbeats that repeat what all members know. It is doubled only if a peer, which may wait
     /// no longer than <see cref="SilenceTimeoutTicks"/>, then still tolerates a delay of a second.
     /// </summary>
     public int GetIdleHeartbeatIntervalTicks(int memberCount) =>

@@ -24,13 +24,13 @@ internal static class ValueComparison
         if (normalizer is null)
             return false;
 
-        // Rust nodes serialize hash maps in arbitrary order, and older .NET nodes sort the entries before comparing. Normalize to get the
-        // same result. Values written by .NET are already normalized.
+        // Rust nodes serialize hash maps in arbitrary order, and the commands in old logs were compared with sorted entries. Normalize to
+        // get the same result. Values written by .NET are already normalized.
         stored = normalizer.Normalize(stored);
         expected = normalizer.Normalize(expected);
 
-        // A newer application version may append fields to the value's type. Older nodes drop the fields that they do not know and send no
-        // marker, so a matching prefix is enough for their commands.
+        // A newer application version may append fields to the value's type. The writer of a command without the marker may have dropped
+        // the fields that it does not know, so a matching prefix is enough for that command.
         return isComplete ? stored.SequenceEqual(expected) : stored.StartsWith(expected) || expected.StartsWith(stored);
     }
 }

@@ -21,7 +21,7 @@ internal sealed class CommandCheck(
         keys is null && priorities is null ? null : state => new(createCore(), removeTag, state, keys, priorities?.Invoke(state));
 
     /// <summary>Gives each key of a command the form that the collection already has, and returns why the command would give a wrong result, or null.</summary>
-    /// <remarks>A new key keeps its form, so that Rust nodes and earlier releases find it as the application has written it.</remarks>
+    /// <remarks>A new key keeps its form, so that Rust nodes and nodes of 0.3 find it as the application has written it.</remarks>
     public string? Prepare(ReadOnlyMemory<byte> command, out byte[] prepared, bool isApplied = false)
     {
         string? problem = null;

@@ -92,7 +92,7 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
         var probe = new KeyProbe(key);
         var isFound = Items.TryFind(in probe, out var path, out var item);
 
-        // The key must be absent as expected, or have the expected value. An older node omits trailing fields that it does
+        // The key must be absent as expected, or have the expected value. A writer may omit trailing fields that it does
         // not know, so the comparison tolerates that, unless a marker byte at the end of the command says that the value is complete.
         var isMatch = isFound == expectsValue
             && (item is null || ValueComparison.Matches(item.GetPart(1), expected, ValueNormalizer, command.IsAtCompleteValueMarker));

@@ -60,7 +60,7 @@ internal enum ReplyStatus : byte
     Rejected = 6,
 }
 
-/// <summary>Qualifies the status <see cref="ReplyStatus.Failed"/>. Earlier releases ignore it.</summary>
+/// <summary>Qualifies the status <see cref="ReplyStatus.Failed"/>.</summary>
 internal enum ReplyDetail : byte
 {
     None = 0,
@@ -77,7 +77,7 @@ internal readonly record struct CallReply(ReplyStatus Status, byte[] Body, bool 
 {
     public const string NullText = "The handler returned null, which the format cannot encode. Return a record with a nullable property, or use JSON.";
 
-    /// <summary>A null response. On the wire it is a failure with a detail, so that earlier releases report <see cref="NullText"/>.</summary>
+    /// <summary>A null response. On the wire it is a failure with a detail, whose text is <see cref="NullText"/>.</summary>
     public static CallReply Null => new(ReplyStatus.Response, [], Detail: ReplyDetail.Null);
 
     public bool HasValue => Status is ReplyStatus.Response or ReplyStatus.Error;

@@ -43,7 +43,7 @@ internal readonly ref struct JobBody
             return hash.ToHashCode();
         });
 
-    // Read as the id's length prefix, these bytes exceed the limit. So no other body starts with them, and older releases reject them.
+    // Read as the id's length prefix, these bytes exceed the limit. So no other body starts with them.
     private static ReadOnlySpan<byte> CustomHeadersMarker => [0xff, 0x7f];
 
     public static bool HasCustomHeaders(byte[] bytes) => bytes.AsSpan().StartsWith(CustomHeadersMarker);

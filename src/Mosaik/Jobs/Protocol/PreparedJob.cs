@@ -7,7 +7,7 @@ namespace Mosaik.Jobs.Protocol;
 [GenerateShape]
 internal sealed partial record PreparedJob(byte[] Body, long DelayMs, JobDetails Details)
 {
-    // A negative delay marks a cancellation. Older releases reject such a row instead of running it as a job.
+    // A negative delay, which no valid job has, marks a cancellation.
     public const long CancellationMark = -1, CanceledJobMark = -2;
 
     /// <summary>Returns null if the bytes are neither a valid job nor a valid cancellation.</summary>

@@ -12,7 +12,7 @@ namespace Mosaik.Monitoring.Protocol;
 internal static class PersistenceCodec
 {
     /// <summary>
-    /// The maximum length of the reason why a group lacks voters (<see cref="GroupFigures.MissingVoters"/>). Older releases cannot read more.
+    /// The maximum length of the reason why a group lacks voters (<see cref="GroupFigures.MissingVoters"/>). A reader accepts no more.
     /// </summary>
     public const int MaxReasonLength = 160;
 

@@ -7,7 +7,7 @@ namespace Mosaik.Quotas.Driver;
 
 /// <summary>The quota usage of another member of a Raft group. The member gossips it as an attachment (ticket) of its peer entry.</summary>
 /// <param name="Entry">The peer entry.</param>
-/// <param name="Report">The usage report. Null if the member is far below its quotas or runs a release without quota support.</param>
+/// <param name="Report">The usage report. Null if the member is far below its quotas.</param>
 /// <param name="Size">The size of this group on the member when it made the report, if it is known.</param>
 internal sealed record MemberUsage(SignedPeerEntry Entry, UsageReport? Report, GroupSize? Size)
 {

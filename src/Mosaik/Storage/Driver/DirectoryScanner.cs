@@ -129,7 +129,7 @@ internal static class DirectoryScanner
                 return NameRelation.OtherOptions;
         }
 
-        // Files from earlier releases have no definition fingerprint and were matched by group key alone. For a collection that proves a
+        // A file without a definition fingerprint is matched by group key alone. For a collection that proves a
         // conflict, because the key is derived from the name. Other groups can share a key without being related.
         if (file.DefinitionFingerprint is null ? context.Options.Collection is not null && file.KeyFingerprint == metadata.KeyFingerprint : HasSameName(file, metadata))
             return NameRelation.SameName;

@@ -27,7 +27,7 @@ internal sealed class SharedFlusher(
     private readonly SharingPolicy _policy = new(limits.SharedFlushThreshold);
     private readonly long _createdAt = time.GetTimestamp();
 
-    // An application opts out if it must be able to roll back to a release without a redo log, even after a crash.
+    // An application can opt out, so that its data directory is never fenced.
     private readonly bool _isDisabled = AppContext.TryGetSwitch("Mosaik.Storage.DisableRedoLog", out var isSet) && isSet;
 
     // Each group has at most one batch in flight, which bounds the queue and the round.
@@ -134,8 +134,8 @@ internal sealed class SharedFlusher(
     }
 
     /// <summary>
-    /// Calls <see cref="StopSharing"/>, and retries later on failure. Otherwise, an idle node would keep its redo log, and older releases would
-    /// refuse the data directory. The caller must hold <see cref="_logLock"/>, so that a closing group cancels the retry.
+    /// Calls <see cref="StopSharing"/>, and retries later on failure. Otherwise, an idle node would keep its redo log, and its data directory would
+    /// stay fenced. The caller must hold <see cref="_logLock"/>, so that a closing group cancels the retry.
     /// </summary>
     private void StopSharingOrScheduleRetry()
     {

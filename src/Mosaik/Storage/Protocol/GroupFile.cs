@@ -29,13 +29,13 @@ internal sealed record GroupFile(string Label, string Safety, string KeyFingerpr
     /// <summary>Identifies the cluster in which a backup was taken. Set only in backups and in directories restored from them.</summary>
     public string? Cluster { get; init; }
 
-    /// <summary>Equal for all groups with the same name, even if their settings differ. Null in files from earlier releases.</summary>
+    /// <summary>Equal for all groups with the same name, even if their settings differ. Null in old files.</summary>
     public string? DefinitionFingerprint { get; init; }
 
     /// <summary>
     /// For a group registered with the .NET host, a fingerprint of its name and its state machine's signature (compatibility id). It
     /// locates the directory after the group key has changed. For the application's other groups, a fingerprint of the key and the
-    /// signature, which locates the directory after an option has changed. Earlier releases did not write the latter.
+    /// signature, which locates the directory after an option has changed. Old files lack the latter.
     /// </summary>
     public string? RegistrationFingerprint { get; init; }
 

@@ -11,7 +11,7 @@ namespace Mosaik.Storage.Protocol;
 /// <remarks>The file has the format of a snapshot file. Its last chunk is the <see cref="SnapshotWriter.Digest"/> of the snapshot.</remarks>
 internal sealed class IndexKeyFile(IDisk disk) : IDisposable
 {
-    // Releases that do not know the file delete it at startup, because of its extension. They would otherwise keep values that a compaction must erase.
+    // The extension marks the file as disposable, so that no reader that ignores the file keeps values that a compaction must erase.
     public const string FileName = "keys.tmp";
 
     private const string UnfinishedName = "state.keys.tmp";

@@ -24,7 +24,7 @@ internal sealed partial class JournalBatch
 
     private static bool TryReadRecord(Kind kind, ReadOnlySpan<byte> body, ref PostcardReader reader, IJournalReplayTarget target)
     {
-        // These records have no content. They mark features that earlier releases do not support, so that those releases reject the journal.
+        // These records have no content. They mark features that a reader of the journal must support.
         if (kind is Kind.Resized or Kind.FeatureLevel)
             return true;
         if (kind == Kind.SetKnownPeers)

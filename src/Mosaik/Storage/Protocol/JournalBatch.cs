@@ -14,7 +14,7 @@ namespace Mosaik.Storage.Protocol;
 /// <see cref="BatchHeader"/> instead. The group's event loop collects the records, and a disk thread serializes them.
 /// </summary>
 /// <remarks>
-/// A <i>marker</i> is a record without fields that locks out earlier releases. They do not know its kind, so they reject a journal that they
+/// A <i>marker</i> is a record without fields that names a feature of the journal. A reader that does not know its kind rejects a journal that it
 /// would otherwise misread.
 /// </remarks>
 internal sealed partial class JournalBatch

@@ -89,7 +89,7 @@ internal sealed partial class JournalCore
         }
     }
 
-    // Rebuilding the indexes costs as much as a long log. A snapshot lacks its index keys if it came from a peer, a backup or an earlier release.
+    // Rebuilding the indexes costs as much as a long log. A snapshot lacks its index keys if it came from a peer, a backup or an old directory.
     private bool WouldStartSlowly(int divisor) => AllowsEarlySnapshots && IsLargeAndDurable
         && (_absentVoterIndex is not { } absentIndex || _appliedPosition.Cursor.Index <= absentIndex)
         && ((_entryBytes - _savedEntryBytes > _usage.SnapshotBytes / divisor && _appliedPosition.Cursor != _lastSnapshotCursor)

@@ -50,7 +50,7 @@ internal sealed partial class JournalFiles
     private RestoredLog ReplayAndCleanUp(ILogStore log)
     {
         var segments = ReadHeaders();
-        CheckLegacySegmentLength(segments); // replay cannot detect a truncated last segment if an earlier release wrote its header
+        CheckLegacySegmentLength(segments); // replay cannot detect a truncated last segment whose header has no length
         var restored = ReplayFromNewestSnapshot(segments, log, out var unusableSnapshots) ?? ReplayAll(segments, log);
         (IndexKeys, IndexKeyProblem) = (IndexKeyFile.Open(_disk, restored.Snapshot, out var problem), problem);
         foreach (var name in _disk.ListFiles().Where(n => n.EndsWith(TempExtension, StringComparison.Ordinal) && (IndexKeys is null || n != IndexKeyFile.FileName)))
@@ -201,7 +201,7 @@ internal sealed partial class JournalFiles
     {
         _file = _disk.OpenFile(segment.Name);
 
-        // Treat a segment from an earlier release, whose header has no length, as full. The next batch then starts a new segment, whose
+        // Treat a segment whose header has no length as full. The next batch then starts a new segment, whose
         // first batch number lets replay detect a truncation of the old segment.
         SetCurrentSegment(segment.Header, endOffset, length: segment.Header.Length > 0 ? bytes.Count : endOffset);
         if (lastBatchOffset == 0) // the segment has no batch

@@ -12,7 +12,7 @@ namespace Mosaik.Storage.Protocol;
 /// <param name="Number">The segment number. Segments are numbered consecutively from 1.</param>
 /// <param name="FirstBatch">The number of the segment's first batch. A batch is a set of log changes that are written together.</param>
 /// <param name="Salt">A random value that each batch header repeats, so that the bytes of a command cannot be mistaken for a batch.</param>
-/// <param name="Length">The length of the file, which never changes; 0 in segments of releases that did not record it.</param>
+/// <param name="Length">The length of the file, which never changes; 0 in old segments, which do not record it.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct SegmentHeader(
     GroupId Group, Incarnation Incarnation, ulong Number, ulong FirstBatch, ulong Salt, int Length)

@@ -2,7 +2,7 @@ namespace Mosaik.Storage.Protocol;
 
 /// <summary>Reads the batches of one segment in order.</summary>
 /// <param name="bytes">The whole segment, including its header.</param>
-/// <param name="header">The segment's header. Its file length is 0 if an older release wrote the segment.</param>
+/// <param name="header">The segment's header. Its file length is 0 in an old segment.</param>
 internal ref struct SegmentReader(ReadOnlySpan<byte> bytes, SegmentHeader header)
 {
     private readonly ReadOnlySpan<byte> _bytes = bytes;

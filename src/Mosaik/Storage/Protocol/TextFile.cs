@@ -50,7 +50,7 @@ internal static class TextFile
 
         if (!uint.TryParse(values.GetValueOrDefault(FormatKey), provider: null, out var format))
             throw CreateInvalidLineError(name, FormatKey);
-        // One newer format number is accepted. RedoFence writes it to lock out older releases, which cannot replay the shared write-ahead
+        // One newer format number is accepted. RedoFence writes it while the directory needs the shared write-ahead
         // log. The file's layout is the same.
         if (format != JournalBlock.FormatVersion && !text.StartsWith(RedoFence.Prefix, StringComparison.Ordinal))
             throw new JournalFormatException(format);

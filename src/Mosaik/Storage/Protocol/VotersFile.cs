@@ -10,7 +10,7 @@ namespace Mosaik.Storage.Protocol;
 /// <summary>
 /// Reads and formats the optional text file <c>voters</c>. Each line describes one voter: the peer id and incarnation in hex, the storage
 /// type (<c>disk</c> or <c>memory</c>), and the node name. A further line with <c>level</c> in place of the storage type has the voter's
-/// highest feature level. Earlier releases skip that line.
+/// highest feature level.
 /// </summary>
 /// <remarks>An incarnation is a random id that changes when a node restarts without its Raft state.</remarks>
 internal static class VotersFile

@@ -4,7 +4,7 @@ namespace Mosaik.Streams.Driver;
 
 /// <summary>
 /// The serialization format of one stream. Every format except postcard (the default binary format) changes the stream id, so a consumer never
-/// receives bytes in another format. This also protects Rust nodes and older nodes, which do not negotiate formats.
+/// receives bytes in another format. This also protects Rust nodes, which do not negotiate formats.
 /// </summary>
 /// <param name="Id">The id on the wire.</param>
 /// <param name="Codec">The format's codec; null for postcard, and for a type that encodes itself.</param>

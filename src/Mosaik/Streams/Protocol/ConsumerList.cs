@@ -24,7 +24,7 @@ internal static class ConsumerList
     public static byte[] Encode(IEnumerable<StreamId> streams) =>
         [.. streams.Take(MaxCount).Order().SelectMany(static stream => stream.AsSpan()[..PrefixBytes].ToArray())];
 
-    /// <summary>Returns the id under which a selective consumer is listed. Producers of earlier releases do not wait for that id.</summary>
+    /// <summary>Returns the id under which a selective consumer is listed.</summary>
     public static StreamId GetSelectiveId(StreamId stream) => StreamId.FromRaw([.. stream.AsSpan().ToArray().Select(static value => (byte)~value)]);
 
     /// <summary>Returns the item that changes when a stream's selective consumers may accept other producers.</summary>

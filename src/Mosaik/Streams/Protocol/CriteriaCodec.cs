@@ -6,7 +6,7 @@ namespace Mosaik.Streams.Protocol;
 
 /// <summary>
 /// Encodes a filter as an extension block that follows the network and stream ids in the consumer's handshake. The block is ignored by Rust
-/// mosaik 0.3.18 and by older .NET producers.
+/// mosaik 0.3.18.
 /// </summary>
 /// <remarks>
 /// <code>

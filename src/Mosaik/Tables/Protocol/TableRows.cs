@@ -13,7 +13,7 @@ namespace Mosaik.Tables.Protocol;
 internal sealed partial class TableRows(TableLimits limits)
 {
     // Measured sizes in bytes. They are upper bounds, because small rows need fewer objects, and JSON is compressed. The quota must not count on
-    // that: a snapshot, and a member that runs an earlier version, need the full size.
+    // that: a snapshot needs the full size.
     public const int RowOverhead = 104; // a row's objects, plus its share of the tree nodes
     public const int RowsPerCode = 8; // a small table does not save enough to pay for a large dictionary
     private const int IndexOverhead = 54; // an entry in a secondary index

@@ -189,7 +189,7 @@ internal sealed class TransactionChain
 
     public ulong? GetRevision(int transactionIndex) => _links[transactionIndex].Pending.Revision;
 
-    // Earlier versions report the guard row's removal in the change feed, so its content needs a decodable key: the hot row's (part 0).
+    // Like every row, the guard row has a decodable key in its content: the hot row's (part 0).
     private Proposal CreateGuard() => new(
         Conditions: [ReadCondition.FromKey(_hotKey, AbsentRevision)],
         Writes: [new(WriteKind.Set, GuardKey, TableItem.EncodeContent(key: _hotRow!.GetPart(0), value: []))]); // a guard implies a hot row

@@ -30,7 +30,7 @@ internal sealed record MigrationHandles(CollectionReader Source, IMigrationProgr
         var advertisedGroups = context.Definitions.PeerDefinitionCache;
         var peersWithMigration = Progress.FindPeersWithMigration();
 
-        // Earlier releases and Rust nodes advertise no role, so their groups are Inferred. Assume that they write.
+        // Rust nodes advertise no role, so their groups are Inferred. Assume that they write.
         var bondedWriters = collection.Group.Driver.Bonds.VotersAndStandbys.Select(static peer => (PeerId?)peer);
         var candidates = includesUnbonded ? advertisedGroups.Find(collection.Group.Definition, includeInferred: true) : [];
         var advertisedWriters = candidates

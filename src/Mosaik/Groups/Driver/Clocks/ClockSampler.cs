@@ -102,7 +102,7 @@ internal sealed partial class ClockSampler(GroupContext context, Action? onRewin
         if (!needsRewind || !status.IsLeader)
             return;
 
-        // Older releases cannot rewind, so the group must first have activated the feature level (state machine version) that adds rewinds.
+        // The group must first have activated the feature level (state machine version) that adds rewinds.
         if (status.ActiveLevel >= AgreedClock.RewindLevel)
             onRewindRequired?.Invoke();
         else

@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// Recognizes the stored data of an application's group that has the same key and signature, but other options. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A group's directory records <see cref="Identity"/>. Backups and the directories of earlier releases record only hashes that include the
+/// A group's directory records <see cref="Identity"/>. Backups and old directories record only hashes that include the
 /// options, so <see cref="Enumerate"/> computes those hashes for the likely earlier options.
 /// </remarks>
 internal sealed class OptionVariants(GroupKey key, UniqueId signature, IStateSync sync, DatumFormat format, GroupOptions options)

@@ -13,7 +13,7 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// all local groups. An announcement is part of the peer's entry in the catalog (the membership list). Thread-safe.
 /// </summary>
 /// <remarks>
-/// Earlier releases and the Rust implementation announce only group ids, so their definitions must be <i>inferred</i>. An id is a hash of the
+/// Rust nodes announce only group ids, so their definitions must be <i>inferred</i>. An id is a hash of the
 /// definition. This class hashes a local definition with each plausible voter count, and looks for those candidate ids in the peer's entry.
 /// </remarks>
 internal sealed class PeerDefinitions

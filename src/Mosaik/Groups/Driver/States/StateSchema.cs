@@ -19,7 +19,7 @@ namespace Mosaik.Groups.Driver.States;
 internal sealed class StateSchema
 {
     private const string FormatName = "mosaik.net/typed-state/1", EnumPrefix = "enum ";
-    private const string TypesPrefix = $"{EnumPrefix}types:"; // earlier versions ignore this line, because it names no enum member
+    private const string TypesPrefix = $"{EnumPrefix}types:"; // the line has the form of an enum line, but names no enum member
     private const int MaxPaths = 10_000;
 
     private static readonly ConditionalWeakTable<JsonTypeInfo, StateSchema> Schemas = [];

@@ -20,7 +20,7 @@ internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, LocalNo
     /// <summary>How long an idle link stays open. The receiver waits twice as long.</summary>
     private static readonly TimeSpan IdleTimeout = TraceRecordHandler.IdleTimeout / 2;
 
-    /// <summary>How long to back off after a failure. The peer may be running an older version or shutting down.</summary>
+    /// <summary>How long to back off after a failure. The peer may be a Rust node, or may be shutting down.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan OperationTimeout = TimeSpan.FromSeconds(5);

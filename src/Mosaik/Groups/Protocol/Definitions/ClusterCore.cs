@@ -105,7 +105,7 @@ internal sealed class ClusterCore(Guid? configuredId)
         if (Ids.Count > 0 || _oldestAnnouncedId is not null)
             return;
 
-        // No node has an id yet. Prefer the configured id to a new one, because data and backups from earlier releases have no cluster id.
+        // No node has an id yet. Prefer the configured id to a new one, because old data and backups have no cluster id.
         var firstId = configuredId ?? createId?.Invoke();
         if (firstId is { } id)
             Add([id]);

@@ -84,8 +84,7 @@ internal enum GroupStateFlags
     Closed = 256, // DefinitionCodec uses 64 and 128 for its own flags
 
     /// <summary>
-    /// The group was inferred from its id in a peer entry, because the peer announces no settings. This applies to earlier releases and
-    /// Rust nodes.
+    /// The group was inferred from its id in a peer entry, because the peer announces no settings. This applies to Rust nodes.
     /// </summary>
     Inferred = 512,
 

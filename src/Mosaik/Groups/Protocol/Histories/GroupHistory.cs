@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// <summary>
 /// Identifies a history, which is one independent Raft log of a quorum-based group. Every bootstrap, restore and recovery starts a new
 /// history, and members of different histories must not replicate to each other. The id is similar to etcd's cluster id
-/// (docs/protocol/histories.md). It is stored outside the log, so that earlier releases can still read every entry.
+/// (docs/protocol/histories.md). It is stored outside the log.
 /// </summary>
 /// <remarks>
 /// A restore starts from a backup, and a recovery from a surviving member after the quorum was lost. The new history <i>supersedes</i>
@@ -228,7 +228,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
 
         // Superseding also confirms a restore, so do it only if the younger copy is confirmed.
         var merged = younger.IsUnconfirmedRestore ? older : older.ConfirmAndSupersede(younger.SupersededIds);
-        if (younger.SkippedRanges.Length > merged.SkippedRanges.Length) // earlier releases omit the skipped ranges when they forward a history
+        if (younger.SkippedRanges.Length > merged.SkippedRanges.Length) // a copy in an old directory may lack the skipped ranges
             merged = merged with { SkippedRanges = younger.SkippedRanges };
         if (younger.CopiedAt > merged.CopiedAt)
             merged = merged with { CopiedAt = younger.CopiedAt };

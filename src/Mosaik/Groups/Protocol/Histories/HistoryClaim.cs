@@ -33,7 +33,7 @@ internal sealed record HistoryClaim(
     /// </summary>
     public long ServingSince { get; init; }
 
-    /// <summary>Whether the member has joined a history. A group from an older release has voters, but may have no history id yet.</summary>
+    /// <summary>Whether the member has joined a history. A group in an old directory has voters, but may have no history id yet.</summary>
     public bool BelongsToHistory => History is not null || Voters.Count > 0;
 
     public UniqueId Id => History?.Id ?? GroupHistory.NoId;

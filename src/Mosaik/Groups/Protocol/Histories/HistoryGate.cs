@@ -59,7 +59,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     /// <summary>Whether this member is the leader of a history without an id, so that the driver must call <see cref="AssignId"/>.</summary>
     /// <remarks>
-    /// A new group gets its id immediately. A group from an old release waits until all voters are connected, because a later leader could
+    /// A new group gets its id immediately. A stored group without an id waits until all voters are connected, because a later leader could
     /// otherwise miss the id and create a second one.
     /// </remarks>
     public bool NeedsId => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0

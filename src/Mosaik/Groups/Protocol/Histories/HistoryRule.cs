@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// <para>Each bootstrap, restore from a backup, or recovery from a lost quorum starts an independent log with its own id: a <i>history</i>.
 /// Raft cannot reconcile two histories, so members first exchange <i>claims</i>, which summarize their history, last term and voter set.</para>
 /// <para>A new member belongs to no history yet (<c>BelongsToHistory</c> is false).</para>
-/// <para>Old releases had no history ids. A member of a group that such a release created belongs to a history, but its claim's
+/// <para>Old directories have no history ids. A member with such a directory belongs to a history, but its claim's
 /// <c>History</c> is null. After an upgrade, the group gives itself a random (<i>retroactive</i>) id.</para>
 /// </remarks>
 internal static class HistoryRule
@@ -64,7 +64,7 @@ internal static class HistoryRule
 
     private static bool HasMissingOrRetroactiveId(HistoryClaim claim) => claim.History is null or { HasRetroactiveId: true };
 
-    // Whether an old release created the group. Unlike HasRetroactiveId, this stays true after a recovery has given the group a new id.
+    // Whether the group was created without an id. Unlike HasRetroactiveId, this stays true after a recovery has given the group a new id.
     private static bool PredatesHistoryIds(GroupHistory history) => history.CreatedAt == 0;
 
     // Whether a member without a history may keep its log when it joins. The only obstacle is an uncommitted bootstrap entry whose hash
@@ -93,8 +93,8 @@ internal static class HistoryRule
             && (history.FencedBy == other.Id || (other.ServingSince > 0 && other.ServingSince < history.StartedAt)))
             return false;
 
-        // A history normally lists those that it replaces in SupersededIds. That fails if its predecessor never had an id, or lost the id in
-        // a downgrade to an old release. Compare terms then: a recovery jumps to RecoveryTerm, far above the predecessor's last term.
+        // A history normally lists those that it replaces in SupersededIds. That fails if its predecessor never had an id, or if an old
+        // directory has lost that id. Compare terms then: a recovery jumps to RecoveryTerm, far above the predecessor's last term.
         var mayBePredecessor = PredatesHistoryIds(history) || sharesVoter;
         var isBeforeRecovery = mayBePredecessor && other.LastTerm < history.RecoveryTerm;
         var supersedesHistoryWithoutId = history.SupersededIds.Contains(GroupHistory.NoId);

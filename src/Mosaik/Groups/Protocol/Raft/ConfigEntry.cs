@@ -29,8 +29,8 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     private const int CommandBlockBytes = 32 * 1024;
     private const int LevelPrefixBytes = 3, TargetSizePrefixBytes = 3, MaxVarintBytes = 5;
 
-    // The second byte of a ConfigChange entry. It also marks the newer formats, because earlier releases reject an unknown value here.
-    // They would skip an unknown EntryKind when replaying their log, and then use an outdated voter set.
+    // The second byte of a ConfigChange entry. It also marks the newer formats, because a reader rejects an unknown value here.
+    // It would skip an unknown EntryKind when replaying its log, and then use an outdated voter set.
     private const byte AddOperation = 0, RemoveOperation = 1, TargetSizeOperation = 2, FeatureLevelOperation = 3, SealedOperation = 4;
 
     public static ReadOnlyMemory<byte> NoOp { get; } = new byte[] { (byte)EntryKind.NoOp };
@@ -55,7 +55,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
             IsSealed = previous is { IsSealed: true },
         };
 
-    /// <summary>Whether an entry is a configuration entry of a resized group, which earlier versions cannot read.</summary>
+    /// <summary>Whether an entry is a configuration entry of a resized group.</summary>
     public static bool HasTargetSize(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, TargetSizeOperation, ..];
 
     /// <summary>The feature level that an entry carries; 1 if it carries none.</summary>

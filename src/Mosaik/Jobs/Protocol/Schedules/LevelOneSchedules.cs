@@ -97,7 +97,7 @@ internal static class LevelOneSchedules
         if (latestDeclarationFields is not [_, var cron, var zone, var numbers]
             || numbers.Split(' ') is not [var applicationHash, var declarerHash, var knownOccurrence, var processedUntil, var lastRun, var retiredAt])
         {
-            // An older library version writes no declaration record. The rule is then unknown, so no next run can be computed.
+            // Old data has no declaration record. The rule is then unknown, so no next run can be computed.
             var unknownRule = new ScheduleRule(Cron: occurrenceFields[0], TimeZoneId: "", MissedRuns.RunOnce, OverlappingRuns.Wait);
             return new(name, unknownRule) { Version = version, ProcessedUntil = ranAt, NextRunAt = CronSchedule.Never };
         }

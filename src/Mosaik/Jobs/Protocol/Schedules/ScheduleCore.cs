@@ -189,8 +189,8 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
             return null;
         }
 
-        // Store the local rule immediately at startup. Do the same if applications cannot see the stored schedule, because it is retired or an
-        // older library version stored no declaration for it. Otherwise, replace only a declared schedule whose declarer is gone.
+        // Store the local rule immediately at startup. Do the same if applications cannot see the stored schedule, because it is retired or old
+        // data has no declaration for it. Otherwise, replace only a declared schedule whose declarer is gone.
         if (isStarting || !schedule.IsVisibleToApplication())
             return CreateUpdateAsDeclarer(schedule.Redefine(declaration.Rule, declaration.Cron, GetStartTime(input)));
         if (schedule.Job is null && FindTakeoverTime(schedule, input) is { } takeoverTime)

@@ -45,7 +45,7 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
         && (Job is null || Job.IsValid())
         && Array.TrueForAll([ProcessedUntil, NextRunAt, LastRunAt, RetiredAt], static time => time is >= 0 and <= CronSchedule.Never);
 
-    /// <summary>Returns whether this schedule was registered only by an older library version, which does not record declarations.</summary>
+    /// <summary>Returns whether this schedule is from old data, which has no declarations.</summary>
     public bool LacksDeclaration() => Job is null && ApplicationHash == 0;
 
     public bool IsVisibleToApplication() => RetiredAt == 0 && !LacksDeclaration();

@@ -242,7 +242,7 @@ internal static class DetailsCodec
 
     /// <summary>
     /// <see cref="GroupFigures.MissingVoters"/> explains a group's absent voters in words. <see cref="PersistenceCodec"/> must truncate that
-    /// text for older releases, so this section repeats long texts in full.
+    /// text, so this section repeats long texts in full.
     /// </summary>
     private static void WriteMissingVotersTexts(ref PostcardWriter writer, IEnumerable<GroupFigures> groups)
     {

@@ -29,10 +29,10 @@ internal sealed record ClusterRequest(
     /// <summary>The time to restore, in Unix milliseconds. Only the operations of a restore have this field.</summary>
     public long RestoreTime { get; init; }
 
-    /// <summary>The id of the restore that holds the group, or 0 without a barrier. The field follows the time, and earlier releases omit it.</summary>
+    /// <summary>The id of the restore that holds the group, or 0 without a barrier. The field follows the time, and is optional.</summary>
     public ulong RestoreId { get; init; }
 
-    /// <summary>Whether a plan must say if the restore discards outbox jobs. The field follows the restore id, and earlier releases ignore it.</summary>
+    /// <summary>Whether a plan must say if the restore discards outbox jobs. The field follows the restore id, and is optional.</summary>
     public bool ChecksOutbox { get; init; }
 
     /// <summary>The member whose state is copied. Only <see cref="ClusterOperation.Repair"/> has this field.</summary>

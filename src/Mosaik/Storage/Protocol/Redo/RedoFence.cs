@@ -3,9 +3,9 @@ using Mosaik.FileSystem;
 namespace Mosaik.Storage.Protocol.Redo;
 
 /// <summary>
-/// Keeps earlier releases from opening a data directory whose latest writes may exist only in the <see cref="RedoLog"/>, the write-ahead log
-/// that a node's groups share. Those releases cannot replay that log. The <i>fence</i> is a newer format number in the metadata file
-/// <c>node</c>, which makes them refuse the directory. While no fence is set, the redo log is ignored.
+/// Marks a data directory whose latest writes may exist only in the <see cref="RedoLog"/>, the write-ahead log that a node's groups share.
+/// The <i>fence</i> is a newer format number in the metadata file <c>node</c>, so a reader that does not replay that log refuses the
+/// directory. While no fence is set, the redo log is ignored.
 /// </summary>
 internal static class RedoFence
 {

@@ -31,8 +31,8 @@ internal sealed class RedoLog(IDisk dataDirectory, int fileLength) : IDisposable
     private int OuterBodyEnd => _outerBatchOffset + BatchHeader.Length + _outerHeader.BodyLength;
 
     /// <summary>
-    /// Empties the log and sets the fence, which must not be set yet. The fence marks the data directory, so that older releases, which cannot
-    /// replay this log, refuse to open it.
+    /// Empties the log and sets the fence, which must not be set yet. The fence marks the data directory, so that the next start
+    /// replays this log.
     /// </summary>
     /// <param name="salt">A value that every outer batch carries. A new salt invalidates the old batches that are still in the file.</param>
     public void Begin(ulong salt)

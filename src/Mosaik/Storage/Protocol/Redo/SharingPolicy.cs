@@ -2,7 +2,7 @@ namespace Mosaik.Storage.Protocol.Redo;
 
 /// <summary>
 /// Decides when a node's Raft groups share one fsync through the <see cref="RedoLog"/>, instead of each fsyncing its own log. Sharing writes
-/// every batch twice and keeps older releases from opening the data directory, so it is used only while batches overlap frequently. A batch
+/// every batch twice, so it is used only while batches overlap frequently. A batch
 /// overlaps if at least <see cref="MinGroups"/> batches, including itself, are in flight when it starts. Not thread-safe.
 /// </summary>
 /// <param name="threshold">The number of overlapping batches per <see cref="Window"/> at which sharing starts.</param>

@@ -71,7 +71,7 @@ internal sealed class SequenceCounter(ulong counterTable, RowCodec<string, long>
 
     /// <summary>
     /// Returns the writes that must follow a transaction, so that its keys are never issued. There are none if the counter or a mark covers the
-    /// keys. The stored keys count too, because a migration or an earlier release has left no mark for the rows that the transaction may remove.
+    /// keys. The stored keys count too, because migrated and old data have no mark for the rows that the transaction may remove.
     /// </summary>
     public RowWrite[] CreateMark(DatabaseState state, Proposal proposal)
     {

@@ -2,7 +2,7 @@ namespace Mosaik.Tables.Protocol.Databases;
 
 /// <summary>
 /// The facts about a table that follow its <see cref="TableMigrationRecord"/> in <see cref="CatalogTable.Migration"/>
-/// (docs/protocol/databases.md#notes). Older nodes store and ignore them, so they need no feature level.
+/// (docs/protocol/databases.md#notes). The state machine only stores them, so they need no feature level.
 /// </summary>
 internal static class TableNotes
 {
