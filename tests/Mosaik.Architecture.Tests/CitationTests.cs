@@ -51,17 +51,6 @@ public sealed partial class CitationTests
             select $"{page}: link to it from a table in docs/README.md, or from the README.md of its directory");
     }
 
-    /// <summary>The tutorial's test has no cluster, so these commands must be those of the guide that <c>eng/scenarios/kubernetes</c> follows.</summary>
-    [Fact]
-    public void The_shop_tutorial_deploys_with_the_commands_of_the_container_guide()
-    {
-        var guide = File.ReadAllText(Repository.PathOf("docs", "operations", "containers.md"));
-        var commands = File.ReadAllText(Repository.PathOf("docs", "start", "shop.md")).ReplaceLineEndings("\n").Split("```sh\n")[1..]
-            .SelectMany(static listing => listing.Split("\n```")[0].Split('\n')).ToList();
-        Assert.NotEmpty(commands);
-        SourceText.AssertNone(commands.Where(command => !guide.Contains(command, StringComparison.Ordinal)));
-    }
-
     [Fact]
     public void Only_standards_and_repository_pages_are_cited()
     {

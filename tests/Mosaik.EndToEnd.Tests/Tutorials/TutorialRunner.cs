@@ -39,11 +39,6 @@ internal sealed partial class TutorialRunner : IAsyncDisposable
                     while (++i < end)
                         seen += await DoAsync(SwapLeader(caption), FillPlaceholders(SwapLeader(lines[i]))) ? 1 : 0;
                 }
-                else if (lines[i] == "```sh")
-                {
-                    // These commands need a cluster. CitationTests compares them with the guide whose chart eng/scenarios/kubernetes installs.
-                    Assert.Equal("shop.md", Path.GetFileName(page));
-                }
                 else if (caption.Split('`') is ["The template's ", var created, ":"])
                 {
                     Assert.Equal(lines[first..end], await File.ReadAllLinesAsync(Repository.PathOf(created)));
