@@ -37,6 +37,41 @@ public sealed class DatabaseTurnTests : IDisposable
         Assert.Equal(writes.Count, (await shops[0].Rows.GetSnapshotAsync()).Count(static row => row.Key > 0));
     });
 
+    // As in TPC-C, most calls update one of four warehouses, and 4% deliver the oldest open order of a warehouse.
+    [Fact, Slow]
+    public void Rare_transactions_on_contended_queues_do_not_make_the_other_functions_run_twice() => _world.Run(async () =>
+    {
+        const int Warehouses = 4, WarmUpCalls = 4000, MeasuredCalls = 12_000;
+        var (shops, random, calls, runs) = (await OpenAsync(), new Random(1), 0, 0);
+        await shops[0].TransactAsync(t =>
+        {
+            for (var order = 0; order < 2000; order++)
+                t.Set(shops[0].OpenOrders, (order % Warehouses, order), true);
+        });
+        await Task.WhenAll(Enumerable.Range(0, 2 * Callers).Select(async caller =>
+        {
+            for (var shop = shops[caller % shops.Count]; ++calls < WarmUpCalls + MeasuredCalls;)
+            {
+                var warehouse = random.Next(Warehouses);
+                await (random.Next(25) == 0 ? shop.TransactAsync(t => Deliver(t, shop, warehouse)) : shop.TransactAsync(t => Increment(t, shop, warehouse)));
+            }
+        }));
+        Assert.InRange((double)runs / MeasuredCalls, 1, 1.15);
+
+        void Deliver(DatabaseTransaction t, Shop shop, int warehouse)
+        {
+            var key = t.StartingWith(shop.OpenOrders, warehouse).First().Key;
+            t.Remove(shop.OpenOrders, key);
+            Increment(t, shop, Warehouses + key.Order);
+        }
+
+        void Increment(DatabaseTransaction t, Shop shop, int key)
+        {
+            runs += calls > WarmUpCalls ? 1 : 0;
+            t.Set(shop.Rows, key, (t.Find(shop.Rows, key)?.Value ?? 0) + 1);
+        }
+    });
+
     private async Task<List<Shop>> OpenAsync()
     {
         List<Shop> shops = [];
@@ -52,5 +87,7 @@ public sealed class DatabaseTurnTests : IDisposable
     private sealed class Shop(DatabaseSchema schema) : Database(schema)
     {
         public Table<int, int> Rows { get; } = schema.Table<int, int>("rows");
+
+        public Table<(int Warehouse, int Order), bool> OpenOrders { get; } = schema.Table<(int, int), bool>("open-orders");
     }
 }

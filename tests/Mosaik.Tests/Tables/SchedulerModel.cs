@@ -23,10 +23,10 @@ internal sealed class SchedulerModel
         Nodes = [.. roundTrips.Select(static (roundTrip, i) => new Node((ulong)i + 1, roundTrip))];
         _database = new(TableLimits.Default, isDatabase: true)
         {
-            OnRejected = (session, proposal, read) =>
+            OnRejected = (session, proposal, read, range) =>
             {
                 foreach (var node in Nodes)
-                    node.Core.OnRejected(session, proposal, read, node.RoundTrip, Now);
+                    node.Core.OnRejected(session, proposal, read, range, node.RoundTrip, Now);
             },
             OnRetryFinished = (session, proposal) =>
             {

@@ -64,18 +64,50 @@ public sealed class TurnOrderTests
     }
 
     [Fact]
-    public void A_row_cools_down_and_a_cold_call_ends_the_prediction()
+    public void A_cold_call_ends_the_prediction()
     {
-        var (rows, proposal) = (new HotRows(), new Proposal([ReadCondition.FromKey([7], revision: 1)], []));
-        rows.Add([7]);
-        for (var turn = 0; turn < 2 * HotRows.TurnsPerGeneration; turn++)
+        var rows = new HotRows();
+        for (var turn = 0; turn < 2 * HotRows.TurnsUntilPrediction; turn++)
         {
-            Assert.Equal((true, turn >= HotRows.TurnsUntilPrediction), (rows.AreReadBy(proposal), rows.PredictsHotRead));
+            Assert.Equal(turn >= HotRows.TurnsUntilPrediction, rows.PredictsHotRead);
             rows.OnOwnTurn();
         }
 
         rows.OnColdCall();
-        Assert.Equal((false, false), (rows.AreReadBy(proposal), rows.PredictsHotRead));
+        Assert.False(rows.PredictsHotRead);
+    }
+
+    // Without cold calls, the prediction starts with the third turn, so the first two turns count eight times.
+    [Theory, InlineData(true, 64), InlineData(false, 498)]
+    public void A_row_cools_down_sooner_if_the_node_has_cold_calls(bool hasColdCalls, int expectedTurns)
+    {
+        var (rows, proposal, turns) = (new HotRows(), new Proposal([ReadCondition.FromKey([7], revision: 1)], []), 0);
+        for (rows.Add([7]); turns < 1000 && rows.AreReadBy(proposal); turns++)
+        {
+            if (hasColdCalls)
+                rows.OnColdCall();
+            rows.OnOwnTurn();
+        }
+
+        Assert.Equal(expectedTurns, turns);
+    }
+
+    [Fact]
+    public void A_rejection_names_the_first_outdated_range_behind_the_failed_key()
+    {
+        List<(int Key, int Range)> rejections = [];
+        var table = new CatalogTable("rows", "u8", "json", "Row", []);
+        var core = new TableCore(TableLimits.Default, isDatabase: true) { OnRejected = (_, _, read, range) => rejections.Add((read.From[^1], range[^1])) };
+        core.Apply(new TableCommand.Declare(core.Catalog.Version, [table], [], []).Encode(), term: 1, time: 1);
+
+        // The table is empty, so only the range without rows is still valid.
+        ReadCondition[] reads =
+        [
+            ReadCondition.FromKey([1], revision: 1), ReadCondition.FromKey([2], revision: 1),
+            new([3], [4], Count: 0, Revision: 1), new([4], [5], Count: 1, Revision: 1), new([5], [6], Count: 1, Revision: 1),
+        ];
+        core.Apply(new TableCommand.Batch(new(Own, 1, After: 0), [WireKey.Prefix(table.Id, new Proposal(reads, []))]).Encode(), term: 1, time: 1);
+        Assert.Equal([(1, 4)], rejections);
     }
 
     [Fact]

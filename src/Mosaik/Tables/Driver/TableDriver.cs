@@ -358,10 +358,10 @@ internal sealed class TableDriver
     private TableCore CreateCore() => new(Limits, IsDatabase)
     {
         ValuesToShareWithLog = CopiedValues,
-        OnRejected = (session, proposal, condition) =>
+        OnRejected = (session, proposal, condition, range) =>
         {
             using (Scheduler.Enter(out var scheduler))
-                scheduler.OnRejected(session, proposal, condition, Writer.LastCommitLatency, _context.Now);
+                scheduler.OnRejected(session, proposal, condition, range, Writer.LastCommitLatency, _context.Now);
         },
         OnRetryFinished = (session, proposal) =>
         {

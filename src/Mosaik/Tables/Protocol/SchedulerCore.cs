@@ -117,11 +117,16 @@ internal sealed partial class SchedulerCore(ulong ownSession, bool isDatabase)
     }
 
     /// <summary>Records that the replica has rejected a transaction of any node.</summary>
-    public void OnRejected(ulong session, EncodedProposal proposal, EncodedCondition failedRead, TimeSpan roundTrip, TimeSpan now)
+    public void OnRejected(ulong session, EncodedProposal proposal, EncodedCondition failedRead, ReadOnlySpan<byte> outdatedRange, TimeSpan roundTrip, TimeSpan now)
     {
         // A single conflict is no sign of a hot row, and must not make the row's transactions wait for the turns that other rows need.
-        if (isDatabase && default(RetryTally).Add(proposal, isRejected: true).Rejected > 0)
+        var isRetry = isDatabase && default(RetryTally).Add(proposal, isRejected: true).Rejected > 0;
+        if (isRetry)
             _hotRows.Add(failedRead.From);
+
+        // The few consumers of a queue seldom conflict twice in a row. While they race beside the turns, they prevent the deferral.
+        if (!outdatedRange.IsEmpty && (isRetry || TakesTurns))
+            _hotRows.Add(outdatedRange);
         _starving.OnRejected(session, proposal, failedRead, roundTrip, now);
     }
 

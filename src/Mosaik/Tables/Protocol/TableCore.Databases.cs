@@ -52,17 +52,30 @@ internal sealed partial class TableCore
         {
             var condition = new EncodedCondition(ref reader);
             var lacksEnforcement = !condition.IsRange && FindIndex(condition.Id) is { IsEnforced: false };
-            if (condition.IsPredecessorApplied
-                || (!lacksEnforcement && FindTree(condition, out var items) is { } table && condition.WithoutId().HoldsIn(items, table)))
+            if (condition.IsPredecessorApplied || (!lacksEnforcement && Holds(condition)))
                 continue;
             CountConflict(proposal, condition);
-            OnRejected?.Invoke(session, proposal, condition);
+            OnRejected?.Invoke(session, proposal, condition, condition.IsRange ? condition.From : FindOutdatedRange(reader));
             return null;
         }
 
         if (setsIndexedRow && MayHaveDuplicate(proposal) && FindViolatedIndex(proposal) is { } index)
             return new Refusal(RefusalKind.Duplicate, index.Definition.Id).Outcome;
         return ApplyWrites(proposal, session);
+    }
+
+    private bool Holds(EncodedCondition condition) => FindTree(condition, out var items) is { } table && condition.WithoutId().HoldsIn(items, table);
+
+    // The ranges follow the keys, so a transaction that takes the oldest row of a queue fails on a key that no transaction reads again.
+    private ReadOnlySpan<byte> FindOutdatedRange(PostcardReader conditions)
+    {
+        while (!conditions.IsAtEnd)
+        {
+            if (new EncodedCondition(ref conditions) is { IsRange: true } range && !Holds(range))
+                return range.From;
+        }
+
+        return [];
     }
 
     private static ulong Refuse(TableRows? table, ulong id) =>

@@ -48,8 +48,9 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
 
     public TableOutbox Outbox { get; private set; } = new();
 
-    /// <summary>Called for each rejected transaction, with its session and the condition that failed.</summary>
-    public Action<ulong, EncodedProposal, EncodedCondition>? OnRejected { get; init; }
+    /// <summary>Called for each rejected transaction, with its session, the failed condition and the start of its first outdated range.</summary>
+    /// <remarks>The start is empty in a standalone table, and if all ranges are valid.</remarks>
+    public Action<ulong, EncodedProposal, EncodedCondition, ReadOnlySpan<byte>>? OnRejected { get; init; }
 
     /// <summary>Called for each transaction that was applied or refused after earlier conflicts, with its session.</summary>
     public Action<ulong, EncodedProposal>? OnRetryFinished { get; init; }
@@ -238,7 +239,7 @@ internal sealed partial class TableCore(TableLimits limits, bool isDatabase = fa
             if (condition.HoldsIn(Rows.Current, Rows))
                 continue;
             CountConflict(proposal, condition);
-            OnRejected?.Invoke(session, proposal, condition);
+            OnRejected?.Invoke(session, proposal, condition, []);
             return null;
         }
 

@@ -10,8 +10,12 @@ internal sealed class HotRows
 {
     public const int TurnsPerGeneration = 32, KeysPerGeneration = 1024, TurnsUntilPrediction = 3;
 
+    // Turns prevent the rejections that prove a row hot. If a node forgets the row of a rare transaction, that transaction ends the prediction,
+    // and most functions run twice. The rows therefore cool more slowly during a prediction, when the node has no cold calls to delay.
+    public const int SlowdownOfCooling = 8;
+
     private HashSet<byte[]> _keys = new(EncodedKeyComparer.Instance), _olderKeys = new(EncodedKeyComparer.Instance);
-    private int _turnsOfGeneration, _turnsSinceColdCall;
+    private int _generationAge, _turnsSinceColdCall;
 
     /// <summary>Whether all recent writes of this node have read a hot row, so that a function should not run before the node's turn.</summary>
     public bool PredictsHotRead => _turnsSinceColdCall == TurnsUntilPrediction;
@@ -39,13 +43,14 @@ internal sealed class HotRows
     public void OnOwnTurn()
     {
         _turnsSinceColdCall = Math.Min(_turnsSinceColdCall + 1, TurnsUntilPrediction);
-        if (++_turnsOfGeneration == TurnsPerGeneration)
+        _generationAge += PredictsHotRead ? 1 : SlowdownOfCooling;
+        if (_generationAge >= SlowdownOfCooling * TurnsPerGeneration)
             StartGeneration();
     }
 
     private void StartGeneration()
     {
-        (_keys, _olderKeys, _turnsOfGeneration) = (_olderKeys, _keys, 0);
+        (_keys, _olderKeys, _generationAge) = (_olderKeys, _keys, 0);
         _keys.Clear();
     }
 }
