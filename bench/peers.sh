@@ -7,7 +7,7 @@
 #   bench/peers.sh stop [nats|redis|etcd]…    ends what was started here, by process id
 # etcd is a cluster of three: etcd1, etcd2 and etcd3 name one member. A member that was killed starts again with its data.
 # etcd-disk is another one, etcd4 to etcd6, with its data on the disk of MOSAIK_BENCH_DISK (/var/tmp); it is started only by its name.
-# etcd-defaults is a third, etcd7 to etcd9, with the default timeouts of etcd. It too is started only by its name.
+# etcd-defaults is a third, etcd7 to etcd9, on that disk and with the default timeouts of etcd. It too is started only by its name.
 # redis-replicated is a primary with two replicas, redis1 to redis3. It is started only by its name.
 # postgres is a primary with two standbys on that disk, one of which must confirm each commit. It is started only by its name, and must be installed.
 set -euo pipefail
@@ -18,7 +18,7 @@ nats_packages="nats-server"
 redis_packages="redis-server redis-tools libjemalloc2 liblua5.1-0 liblzf1 lua-bitop lua-cjson libhiredis0.14"
 
 etcd_packages="etcd-server"
-data_of() { if [ "$1" -le 3 ] || [ "$1" -ge 7 ]; then echo "/dev/shm/mosaik-bench-etcd/n$1"; else echo "${MOSAIK_BENCH_DISK:-/var/tmp}/mosaik-bench-etcd-n$1"; fi; }
+data_of() { if [ "$1" -le 3 ]; then echo "/dev/shm/mosaik-bench-etcd/n$1"; else echo "${MOSAIK_BENCH_DISK:-/var/tmp}/mosaik-bench-etcd-n$1"; fi; }
 
 say() { echo "peers: $*" >&2; }
 

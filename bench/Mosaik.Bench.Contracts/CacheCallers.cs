@@ -4,15 +4,15 @@ using System.Globalization;
 namespace Mosaik.Bench.Contracts;
 
 /// <summary>
-/// Generates cache load: concurrent callers get or set 1 KB values under 10,000 keys, one call at a time each. Example variant:
+/// Generates cache load: concurrent callers get or set records of 1 KB under 10,000 keys, one call at a time each. Example variant:
 /// <c>set,callers=64</c>.
 /// </summary>
 public abstract class CacheCallers : INodeRole
 {
-    private const int ValueBytes = 1024;
+    private const int TextLength = 1000;
 
     private readonly string[] _keys = [.. Enumerable.Range(0, 10_000).Select(static i => $"session:{i:D12}")];
-    private readonly byte[] _value = new byte[ValueBytes];
+    private readonly Session _value = new(1234, new string('x', TextLength));
     private string[] _variant = [];
     private bool _isFilled;
 
@@ -46,10 +46,10 @@ public abstract class CacheCallers : INodeRole
     {
     }
 
-    protected abstract ValueTask<byte[]?> GetAsync(string key);
+    protected abstract ValueTask<Session?> GetAsync(string key);
 
     /// <summary>Completes when every client can read the value.</summary>
-    protected abstract ValueTask SetAsync(string key, byte[] value);
+    protected abstract ValueTask SetAsync(string key, Session value);
 
     private async Task<long> CallAsync(int firstKey, long end)
     {
@@ -59,10 +59,13 @@ public abstract class CacheCallers : INodeRole
             var key = _keys[(firstKey + calls) % _keys.Length];
             if (sets)
                 await SetAsync(key, _value);
-            else if (await GetAsync(key) is not { Length: ValueBytes })
+            else if (await GetAsync(key) is not { Text.Length: TextLength })
                 throw new InvalidDataException($"{key} is missing.");
         }
 
         return calls;
     }
+
+    /// <summary>A value of about 1 KB as JSON.</summary>
+    protected sealed record Session(int User, string Text);
 }

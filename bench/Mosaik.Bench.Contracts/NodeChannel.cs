@@ -26,6 +26,9 @@ public sealed record NodeStart(string Address, string Key, int Concurrency, int 
 {
     /// <summary>The variant to run, for example a <see cref="Messaging.MessagePlan"/> in text form.</summary>
     public string Variant { get; init; } = "";
+
+    /// <summary>A data directory that outlives the node's process, or null if the node needs none or creates its own.</summary>
+    public string? DataDirectory { get; init; }
 }
 
 /// <summary>A node's response when it has started.</summary>

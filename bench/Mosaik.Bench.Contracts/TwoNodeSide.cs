@@ -8,14 +8,10 @@ public sealed class TwoNodeSide(
     private const double MaxWindowSeconds = 30;
     private INode? _server;
     private INode? _load;
-    private bool _isWarm;
 
     public string Name => name;
 
     public bool IsEncrypted { get; init; } = true;
-
-    /// <summary>Whether the processes can serve several rounds, which requires a load generator that can pause.</summary>
-    public bool IsReusable { get; init; }
 
     /// <summary>Why this side cannot run here; null if it can.</summary>
     public string? UnavailableReason { get; init; }
@@ -35,10 +31,9 @@ public sealed class TwoNodeSide(
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
         ArgumentNullException.ThrowIfNull(plan);
-        if (!_isWarm)
-            await WarmUpAsync(plan);
+        await MeasureBothAsync(new MeasureRequest(plan.WarmUp.TotalSeconds, 0, 0));
         var amount = plan.IsQuick ? 0 : fullAmount;
-        var request = new MeasureRequest(0, amount > 0 ? MaxWindowSeconds : plan.Window.TotalSeconds, amount) { PausesAfterwards = IsReusable };
+        var request = new MeasureRequest(0, amount > 0 ? MaxWindowSeconds : plan.Window.TotalSeconds, amount);
         var (server, load) = await MeasureBothAsync(request);
         var measured = measureAtServer ? server : load;
         if (measured.Operations == 0)
@@ -59,20 +54,7 @@ public sealed class TwoNodeSide(
             await _load.DisposeAsync();
         if (_server is not null)
             await _server.DisposeAsync();
-        (_load, _server, _isWarm) = (null, null, false);
-    }
-
-    private async Task WarmUpAsync(RunPlan plan)
-    {
-        await MeasureBothAsync(new MeasureRequest(plan.WarmUp.TotalSeconds, 0, 0));
-        _isWarm = true;
-        if (!IsReusable)
-            return;
-        await JitWarmUp.RepeatUntilIdleAsync(async work =>
-        {
-            var (server, load) = await MeasureBothAsync(work);
-            return server.Resources.Plus(load.Resources);
-        });
+        (_load, _server) = (null, null);
     }
 
     private INode Node(RunPlan plan, string role, int core) => plan.Processes == 1

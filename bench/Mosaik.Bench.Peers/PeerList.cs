@@ -20,6 +20,7 @@ public static class PeerList
         ["netmq"] = VersionOf(typeof(NetMQ.NetMQSocket)),
         ["hangfire"] = VersionOf(typeof(Hangfire.JobStorage)),
         ["dotnext"] = VersionOf(typeof(DotNext.Net.Cluster.Consensus.Raft.RaftCluster)),
+        ["sqlite"] = "client " + VersionOf(typeof(Microsoft.Data.Sqlite.SqliteConnection)),
         ["etcd"] = "client " + VersionOf(typeof(dotnet_etcd.EtcdClient)),
     };
 
@@ -37,20 +38,20 @@ public static class PeerList
         "hangfire-client" => new HangfireClient(),
         "nats-consumers" => new NatsConsumers(),
         "nats-producers" => new NatsProducers(),
-        "nats-queue-pool-producer" => new NatsPoolProducer(usesJetStream: false),
-        "nats-queue-pool-member" => new NatsPoolMember(usesJetStream: false),
-        "nats-jetstream-pool-producer" => new NatsPoolProducer(usesJetStream: true),
-        "nats-jetstream-pool-member" => new NatsPoolMember(usesJetStream: true),
-        "redis-consumers" => new RedisConsumers(),
-        "redis-producers" => new RedisProducers(),
         "netmq-consumers" => new NetMqConsumers(),
         "netmq-producers" => new NetMqProducers(),
         "dotnext-member" => new DotNextMember(),
         "postgres-replica" => new PostgresReplica(),
         "postgres-tpcc" => new PostgresTpccReplica(),
         "etcd-client" => new EtcdClientRole(),
+        "sqlite-writers" => new SqliteWriters(),
         _ => null,
     };
+
+    /// <summary>Creates the producer or a receiver of the system "nats", "nats-queue" or "nats-jetstream".</summary>
+    public static INodeRole CreateNatsRole<T>(string system, bool isProducer, Func<int, long, T> create) => isProducer
+        ? new NatsPoolProducer<T>(usesJetStream: system == "nats-jetstream", create)
+        : new NatsPoolMember<T>(usesJetStream: system == "nats-jetstream", queueGroup: system == "nats-queue" ? NatsPeer.Group : null);
 
     private static string VersionOf(Type type) => type.Assembly.GetName().Version?.ToString(3) ?? "unknown";
 }

@@ -1,20 +1,16 @@
-using System.Buffers;
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Web.Protobuf;
 
 namespace Mosaik.Bench.Web;
 
-/// <summary>Serves or calls a unary method of gRPC for .NET over one TLS connection. The service is a singleton, and the bytes skip Protobuf.</summary>
-internal sealed class GrpcEcho : EchoNode
+/// <summary>Serves or calls a unary method of gRPC for .NET over one TLS connection. The service is a singleton.</summary>
+internal sealed class GrpcEcho<T>(T message, Func<Echo.EchoClient, T, AsyncUnaryCall<T>> call) : EchoNode<T>(message)
 {
-    private static readonly Marshaller<byte[]> Bytes = new(Write, static context => context.PayloadAsNewBuffer());
-    private static readonly Method<byte[], byte[]> Echo = new(MethodType.Unary, "bench", "Echo", Bytes, Bytes);
-
     private X509Certificate2? _certificate;
     private WebApplication? _server;
     private GrpcChannel? _channel;
@@ -35,33 +31,19 @@ internal sealed class GrpcEcho : EchoNode
         var certificate = _certificate = X509CertificateLoader.LoadPkcs12(created.Export(X509ContentType.Pkcs12), null);
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPEndPoint.Parse(start.Address), listen => listen.UseHttps(certificate)));
-        var service = new Service();
-        builder.Services.AddRouting().AddSingleton(service).AddSingleton<IServiceMethodProvider<Service>>(service).AddGrpc();
+        builder.Services.AddRouting().AddSingleton<GrpcEchoService>().AddGrpc();
         _server = builder.Build();
-        _server.MapGrpcService<Service>();
+        _server.MapGrpcService<GrpcEchoService>();
         await _server.StartAsync();
         return new NodeReady(start.Address, certificate.GetCertHashString(HashAlgorithmName.SHA256));
     }
 
-    protected override Task<Func<byte[], ValueTask<byte[]>>> ConnectAsync(NodeStart server)
+    protected override Task<Func<T, ValueTask<T>>> ConnectAsync(NodeStart server)
     {
         var handler = new SocketsHttpHandler { UseProxy = false };
         handler.SslOptions.RemoteCertificateValidationCallback = (_, certificate, _, _) => certificate?.GetCertHashString(HashAlgorithmName.SHA256) == server.Key;
         _channel = GrpcChannel.ForAddress($"https://{server.Address}", new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true });
-        var invoker = _channel.CreateCallInvoker();
-        return Task.FromResult<Func<byte[], ValueTask<byte[]>>>(request => new(invoker.AsyncUnaryCall(Echo, null, default, request).ResponseAsync));
-    }
-
-    private static void Write(byte[] message, SerializationContext context)
-    {
-        context.SetPayloadLength(message.Length);
-        context.GetBufferWriter().Write(message);
-        context.Complete();
-    }
-
-    private sealed class Service : IServiceMethodProvider<Service>
-    {
-        public void OnServiceMethodDiscovery(ServiceMethodProviderContext<Service> context) =>
-            context.AddUnaryMethod(Echo, [], static (_, request, _) => Task.FromResult(request));
+        var client = new Echo.EchoClient(_channel);
+        return Task.FromResult<Func<T, ValueTask<T>>>(request => new(call(client, request).ResponseAsync));
     }
 }

@@ -1,4 +1,5 @@
 using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Contracts.Messaging;
 using Mosaik.Bench.Web;
 using Mosaik.Bench.Web.Blogs;
 
@@ -7,8 +8,10 @@ INodeRole? role = args switch
     ["node", "hub-server"] => new HubServer(),
     ["node", "hub-clients"] => new HubClients(),
     ["node", "limit-server"] => new RateLimitServer(),
-    ["node", "mosaik-echo"] => new FunctionEcho(),
-    ["node", "grpc-echo"] => new GrpcEcho(),
+    ["node", "mosaik-tick"] => new FunctionEcho<Tick>(Tick.Create(0)),
+    ["node", "mosaik-order"] => new FunctionEcho<Order>(Order.Create(0)),
+    ["node", "grpc-tick"] => GrpcEchoService.CreateNode(Tick.Create(0)),
+    ["node", "grpc-order"] => GrpcEchoService.CreateNode(Order.Create(0)),
     ["node", "mosaik-blog"] => new BlogReplica(usesPostgres: false),
     ["node", "postgres-blog"] => new BlogReplica(usesPostgres: true),
     _ => null,

@@ -6,6 +6,7 @@ using Mosaik.Bench.Results;
 using Mosaik.Bench.Running;
 using Mosaik.Bench.Workloads;
 using Mosaik.Bench.Workloads.Groups;
+using Mosaik.Bench.Workloads.Sharing;
 using Mosaik.Bench.Workloads.Tables;
 
 return args switch
@@ -37,7 +38,7 @@ static int Usage()
         mosaik-bench ranges
         mosaik-bench hashing map|table|queue
 
-        --release compares P1 to P6 with an earlier release, whose build bench/compare prepares.
+        --release compares P1 to P6, S1 and S8 with an earlier release, whose build bench/compare prepares.
         Lines of JSON go to standard output and are appended to the file, a summary goes to standard error.
         run exits with 0 if every target was met, 2 if one was missed or not measured, 3 if a system failed.
         """);
@@ -68,7 +69,7 @@ static async Task<int> RunAsync(string[] ids, string[] arguments)
         return Usage();
     if (options.Release is { } release)
     {
-        var twins = Catalog.CreateApplicationWorkloads().ToDictionary(static w => w.Id, StringComparer.Ordinal);
+        var twins = Catalog.CreateApplicationWorkloads().Concat(SharingWorkloads.Rates).ToDictionary(static w => w.Id, StringComparer.Ordinal);
         if (!workloads.TrueForAll(w => twins.ContainsKey(w.Id)))
             return Usage();
         workloads = workloads.ConvertAll(w => ReleaseSide.Compare(w, twins[w.Id], release));

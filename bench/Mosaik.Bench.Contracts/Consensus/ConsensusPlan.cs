@@ -20,7 +20,7 @@ public sealed record ConsensusPlan(int Members, int InFlight, int Size, bool IsF
     /// <summary>Whether a map has JSON values.</summary>
     public bool IsJson { get; init; }
 
-    /// <summary>Whether the members use the default timeouts instead of <see cref="ElectionTimes"/>.</summary>
+    /// <summary>Mosaik only: whether the members have the default settings, instead of postcard and <see cref="ElectionTimes"/>.</summary>
     public bool HasDefaults { get; init; }
 
     public static ConsensusPlan Parse(string variant)

@@ -10,7 +10,6 @@ public abstract class MessageProducers : INodeRole
     private readonly RateWindow _window = new();
     private readonly List<Task> _loops = [];
     private volatile bool _stopped;
-    private volatile TaskCompletionSource? _pause;
 
     protected MessagePlan Plan { get; private set; } = MessagePlan.Parse("");
 
@@ -35,10 +34,7 @@ public abstract class MessageProducers : INodeRole
     public virtual async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
         ArgumentNullException.ThrowIfNull(measure);
-        Resume();
         var measured = await _window.MeasureAsync(measure);
-        if (measure.PausesAfterwards)
-            _pause = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         // Rethrow any producer's failure, because it invalidates the measured rate.
         foreach (var loop in _loops.Where(static l => l.IsFaulted))
             await loop;
@@ -48,7 +44,6 @@ public abstract class MessageProducers : INodeRole
     public async ValueTask DisposeAsync()
     {
         _stopped = true;
-        Resume();
         await CloseAsync();
         try
         {
@@ -74,8 +69,6 @@ public abstract class MessageProducers : INodeRole
     /// <summary>Allocates a message whose encoded size is <paramref name="size"/> bytes.</summary>
     protected virtual byte[] NewMessage(int size) => new byte[size];
 
-    private void Resume() => Interlocked.Exchange(ref _pause, null)?.SetResult();
-
     private async Task SendAllAsync(int producer)
     {
         var message = NewMessage(Plan.Size);
@@ -83,8 +76,6 @@ public abstract class MessageProducers : INodeRole
         {
             BenchMessageHeader.Write(message, producer, number, 0);
             await SendAsync(producer, message);
-            if (_pause is { } pause)
-                await pause.Task;
         }
     }
 

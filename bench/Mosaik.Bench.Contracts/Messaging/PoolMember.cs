@@ -1,8 +1,11 @@
 namespace Mosaik.Bench.Contracts.Messaging;
 
-/// <summary>One of several processes that share a stream's messages (benchmarks S8 and S9). A measurement returns what has happened since the previous one.</summary>
+/// <summary>A process that receives a stream's messages, or its share of them (benchmarks S1, S8 and S9). A measurement returns what has happened since the previous one.</summary>
 public abstract class PoolMember : INodeRole
 {
+    /// <summary>The <see cref="MeasureRequest.Variant"/> that asks the producer for a fixed rate instead of the maximum rate.</summary>
+    public const string Paced = "paced";
+
     private ResourceMeter _meter = new();
     private long _handled;
 

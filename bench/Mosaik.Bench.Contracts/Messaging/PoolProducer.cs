@@ -2,17 +2,16 @@ using System.Diagnostics;
 
 namespace Mosaik.Bench.Contracts.Messaging;
 
-/// <summary>The producer of benchmarks S8 and S9. It writes only during a measurement, and returns the number of messages.</summary>
-public abstract class PoolProducer : INodeRole
+/// <summary>The producer of benchmarks S1, S8 and S9. It writes only during a measurement, and returns the number of messages.</summary>
+/// <typeparam name="T">The message type.</typeparam>
+/// <param name="create">Creates the message for a key and for the timestamp at which the message is due, which is zero at the maximum rate.</param>
+public abstract class PoolProducer<T>(Func<int, long, T> create) : INodeRole
 {
-    public const int Members = 3;
-    public const int MessageBytes = 64;
-
-    /// <summary>The <see cref="MeasureRequest.Variant"/> that requests a fixed rate instead of the maximum rate.</summary>
-    public const string Paced = "paced";
-
     private const int Keys = 1000;
     private const int PacedRate = 10_000;
+
+    // Creating a message is the application's work, so the maximum rate excludes it. Each write still serializes its message.
+    private readonly T[] _messages = [.. Enumerable.Range(0, Keys).Select(key => create(key, 0))];
 
     public abstract Task<NodeReady> StartAsync(NodeStart start);
 
@@ -20,7 +19,7 @@ public abstract class PoolProducer : INodeRole
     {
         ArgumentNullException.ThrowIfNull(measure);
         var (meter, start, count) = (new ResourceMeter(), Stopwatch.GetTimestamp(), 0L);
-        if (measure.Variant == Paced)
+        if (measure.Variant == PoolMember.Paced)
         {
             // A message carries the time at which it was due, so the time for which the writer waits counts as a delay.
             for (; count < measure.WindowSeconds * PacedRate; count++)
@@ -28,16 +27,13 @@ public abstract class PoolProducer : INodeRole
                 var dueAt = start + (count * Stopwatch.Frequency / PacedRate);
                 while (Stopwatch.GetTimestamp() < dueAt)
                     await Task.Delay(1);
-                await WriteAsync((int)(count % Keys), dueAt);
+                await WriteAsync(create((int)(count % Keys), dueAt));
             }
         }
         else
         {
             for (; Stopwatch.GetElapsedTime(start).TotalSeconds < measure.WindowSeconds; count += Keys)
-            {
-                for (var key = 0; key < Keys; key++)
-                    await WriteAsync(key, dueAt: 0);
-            }
+                await WriteEachKeyAsync();
         }
 
         await FlushAsync();
@@ -46,8 +42,14 @@ public abstract class PoolProducer : INodeRole
 
     public abstract ValueTask DisposeAsync();
 
-    protected abstract ValueTask WriteAsync(int key, long dueAt);
+    protected abstract ValueTask WriteAsync(T message);
 
     /// <summary>Waits for the acknowledgements, if the system has any.</summary>
     protected virtual ValueTask FlushAsync() => ValueTask.CompletedTask;
+
+    private async Task WriteEachKeyAsync()
+    {
+        foreach (var message in _messages)
+            await WriteAsync(message);
+    }
 }

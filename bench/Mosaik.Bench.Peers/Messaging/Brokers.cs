@@ -28,7 +28,7 @@ public static class Brokers
     /// <summary>The client ports of the etcd cluster that stores its data on disk.</summary>
     public static IReadOnlyList<int> EtcdDiskPorts { get; } = [7104, 7105, 7106];
 
-    /// <summary>The client ports of the cluster with default timeouts.</summary>
+    /// <summary>The client ports of the etcd cluster with default timeouts, which also stores its data on disk.</summary>
     public static IReadOnlyList<int> EtcdDefaultsPorts { get; } = [7107, 7108, 7109];
 
     // The unit of /proc, USER_HZ, is 100 on every Linux.

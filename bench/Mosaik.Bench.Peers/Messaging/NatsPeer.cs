@@ -9,6 +9,13 @@ namespace Mosaik.Bench.Peers.Messaging;
 internal static class NatsPeer
 {
     public const string Subject = "bench";
+
+    /// <summary>The name of the queue group, and of the JetStream consumer.</summary>
+    public const string Group = "pool";
+
+    /// <summary>The number of messages after which a <see cref="NatsPoolMember{T}"/> returns a credit.</summary>
+    public const int MessagesPerCredit = 1024;
+
     private const int PendingMessages = 1_000_000;
 
     public static NatsConnection Connect() => new(NatsOpts.Default with
@@ -19,6 +26,9 @@ internal static class NatsPeer
 
     /// <summary>Returns the subject on which a producer receives the consumers' reports for its <see cref="CreditGate"/>.</summary>
     public static string CreditSubject(int producer) => $"credit.{producer}";
+
+    /// <summary>Returns the subject on which a <see cref="NatsPoolProducer{T}"/> receives its credits.</summary>
+    public static string CreditSubject(string subject) => $"credit.{subject}";
 }
 
 /// <summary>Subscribes to the NATS subject and counts the messages.</summary>

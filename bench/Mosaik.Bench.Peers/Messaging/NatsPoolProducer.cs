@@ -1,21 +1,19 @@
-using System.Buffers.Binary;
 using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Contracts.Messaging;
 using NATS.Client.Core;
 using NATS.Client.JetStream;
 using NATS.Client.JetStream.Models;
+using NATS.Client.Serializers.Json;
 
 namespace Mosaik.Bench.Peers.Messaging;
 
 /// <summary>
-/// Publishes to a NATS queue group, or to a JetStream work-queue stream in memory. NATS would drop the messages of a fast producer, so the
-/// members return a credit for each batch, and the producer stays within the window of <see cref="CreditGate"/>.
+/// Publishes JSON to a NATS subject, or to a JetStream work-queue stream in memory. NATS would drop the messages of a fast producer, so the
+/// receivers return a credit for each batch, and the producer stays within a window.
 /// </summary>
-internal sealed class NatsPoolProducer(bool usesJetStream) : PoolProducer
+internal sealed class NatsPoolProducer<T>(bool usesJetStream, Func<int, long, T> create) : PoolProducer<T>(create)
 {
-    public const int MessagesPerCredit = 1024;
-    public const string Group = "pool";
-    private const int Credits = 64;
+    private static readonly int Credits = int.Parse(Environment.GetEnvironmentVariable("CREDITS") ?? "16");
     private const int MaxUnacknowledged = 1024;
 
     private readonly string _subject = $"pool{Environment.ProcessId}";
@@ -25,11 +23,9 @@ internal sealed class NatsPoolProducer(bool usesJetStream) : PoolProducer
     private NatsJSContext? _jetStream;
     private long _written;
 
-    public static string CreditSubject(string subject) => $"credit.{subject}";
-
     public override async Task<NodeReady> StartAsync(NodeStart start)
     {
-        _ = ReceiveCreditsAsync(await _connection.SubscribeCoreAsync<byte[]>(CreditSubject(_subject)));
+        _ = ReceiveCreditsAsync(await _connection.SubscribeCoreAsync<byte[]>(NatsPeer.CreditSubject(_subject)));
         await _connection.PingAsync();
         if (usesJetStream)
         {
@@ -37,7 +33,7 @@ internal sealed class NatsPoolProducer(bool usesJetStream) : PoolProducer
             await _jetStream.CreateStreamAsync(
                 new StreamConfig(_subject, [_subject]) { Retention = StreamConfigRetention.Workqueue, Storage = StreamConfigStorage.Memory });
             await _jetStream.CreateOrUpdateConsumerAsync(
-                _subject, new ConsumerConfig(Group) { AckPolicy = ConsumerConfigAckPolicy.Explicit, MaxAckPending = Credits * MessagesPerCredit });
+                _subject, new ConsumerConfig(NatsPeer.Group) { AckPolicy = ConsumerConfigAckPolicy.Explicit, MaxAckPending = Credits * NatsPeer.MessagesPerCredit });
         }
 
         return new NodeReady(_subject, "");
@@ -51,19 +47,17 @@ internal sealed class NatsPoolProducer(bool usesJetStream) : PoolProducer
         _credits.Dispose();
     }
 
-    protected override async ValueTask WriteAsync(int key, long dueAt)
+    protected override async ValueTask WriteAsync(T message)
     {
-        if (_written++ % MessagesPerCredit == 0)
+        if (_written++ % NatsPeer.MessagesPerCredit == 0)
             await _credits.WaitAsync();
-        var message = new byte[MessageBytes];
-        BinaryPrimitives.WriteInt32LittleEndian(message, key);
         if (_jetStream is null)
         {
-            await _connection.PublishAsync(_subject, message);
+            await _connection.PublishAsync(_subject, message, serializer: NatsJsonSerializer<T>.Default);
             return;
         }
 
-        _unacknowledged.Enqueue(await _jetStream.PublishConcurrentAsync(_subject, message));
+        _unacknowledged.Enqueue(await _jetStream.PublishConcurrentAsync(_subject, message, serializer: NatsJsonSerializer<T>.Default));
         if (_unacknowledged.Count == MaxUnacknowledged)
             await AwaitOldestAsync();
     }

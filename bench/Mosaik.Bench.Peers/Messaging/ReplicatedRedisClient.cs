@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using System.Text.Json;
 using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Peers.Messaging;
@@ -22,12 +23,11 @@ public sealed class ReplicatedRedisClient : CacheCallers
 
     protected override Task OpenAsync(NodeStart start) => Task.CompletedTask;
 
-    protected override ValueTask<byte[]?> GetAsync(string key) => throw new NotSupportedException("Replicas do not affect reads. Use the peer 'redis'.");
+    protected override ValueTask<Session?> GetAsync(string key) => throw new NotSupportedException("Replicas do not affect reads. Use the peer 'redis'.");
 
-    protected override async ValueTask SetAsync(string key, byte[] value)
+    protected override async ValueTask SetAsync(string key, Session value)
     {
         ArgumentNullException.ThrowIfNull(key);
-        ArgumentNullException.ThrowIfNull(value);
         if (!_idleConnections.TryDequeue(out var connection))
         {
             var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
@@ -35,7 +35,8 @@ public sealed class ReplicatedRedisClient : CacheCallers
             connection = new NetworkStream(socket, ownsSocket: true);
         }
 
-        byte[] request = [.. Encoding.ASCII.GetBytes($"*4\r\n$5\r\nSETEX\r\n${key.Length}\r\n{key}\r\n$3\r\n600\r\n${value.Length}\r\n"), .. value, .. "\r\nWAIT 2 10000\r\n"u8];
+        var json = JsonSerializer.SerializeToUtf8Bytes(value);
+        byte[] request = [.. Encoding.ASCII.GetBytes($"*4\r\n$5\r\nSETEX\r\n${key.Length}\r\n{key}\r\n$3\r\n600\r\n${json.Length}\r\n"), .. json, .. "\r\nWAIT 2 10000\r\n"u8];
         var response = new byte[Confirmation.Length];
         await connection.WriteAsync(request);
         await connection.ReadExactlyAsync(response);

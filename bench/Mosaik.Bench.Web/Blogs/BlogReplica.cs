@@ -35,12 +35,13 @@ internal sealed class BlogReplica(bool usesPostgres) : INodeRole
         else
         {
             builder.Services.AddSingleton(TimeProvider.System).AddSingleton<IStore, MosaikStore>()
-                .AddMosaik("bench", _ => OpenNode.Configure(NodeOptions.Create(start, _folder))).AddDatabase<Blog>("blog").AddWorkQueue<Mail>("mail").AddWorker<Mailer>();
+                .AddMosaik("bench", _ => NodeOptions.Create(start, _folder.Path)).AddDatabase<Blog>("blog").AddWorkQueue<Mail>("mail").AddWorker<Mailer>();
         }
 
         _app = builder.Build();
         _app.MapRealWorldApi();
         await _app.StartAsync();
+        Console.Error.WriteLine("TEMP " + string.Join(",", _app.Services.GetServices<IStartupFilter>().Select(f => f.GetType().Name)));
         _client.BaseAddress = new Uri($"http://{start.Address}/api/");
         if (!usesPostgres)
             await _app.Services.GetRequiredService<Blog>().When.Online();

@@ -8,7 +8,8 @@ namespace Mosaik.Bench.Results;
 internal static class Lines
 {
     /// <summary>The schema version. Increment it when a field changes its meaning.</summary>
-    public const int Schema = 1;
+    /// <remarks>In version 1, the nodes of all workloads set <c>RustCompatible</c>. bench/report says so beside such results.</remarks>
+    public const int Schema = 2;
 
     public static JsonSerializerOptions Options { get; } = new(JsonSerializerDefaults.Web)
     {

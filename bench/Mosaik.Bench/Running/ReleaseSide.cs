@@ -9,6 +9,8 @@ internal sealed class ReleaseSide(IWorkloadSide side, string build) : IWorkloadS
 
     public bool IsEncrypted => side.IsEncrypted;
 
+    public bool IsReusable => side.IsReusable;
+
     /// <summary>Returns a benchmark whose only compared system is the release.</summary>
     /// <param name="workload">The benchmark.</param>
     /// <param name="twin">A second instance of the benchmark, so that the releases share no processes.</param>

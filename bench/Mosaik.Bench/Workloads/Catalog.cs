@@ -28,9 +28,9 @@ internal static class Catalog
 
     public static IReadOnlyList<Workload> All { get; } =
     [
-        X1(), Q1(), Q2(), .. ColdStartWorkloads.All, .. StreamWorkloads.All, .. SharingWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
-        .. DiskWorkloads.All, .. TableWorkloads.All, .. WebWorkloads.All,
-        .. JobWorkloads.All, .. CreateApplicationWorkloads(), RustWorkload.Create(),
+        X1(), Q1(), Q2(), .. ColdStartWorkloads.All, .. SharingWorkloads.Rates, .. StreamWorkloads.All, SharingWorkloads.Pauses, .. GroupWorkloads.All,
+        .. CollectionWorkloads.All, .. DiskWorkloads.All, .. TableWorkloads.All, .. WebWorkloads.All,
+        .. JobWorkloads.All, .. CreateApplicationWorkloads(), MachineWorkload.Create(), RustWorkload.Create(),
     ];
 
     /// <summary>Creates the benchmarks P1 to P6. All their nodes are separate processes, which can therefore run another release.</summary>
@@ -98,6 +98,7 @@ internal static class Catalog
         QueueMember.Role => new QueueMember(),
         PublisherMember.Role => new PublisherMember(),
         "mosaik-replica" => new DatabaseReplica(),
+        "mosaik-writers" => new MachineWriters(),
         OrdersReplica.Role => new OrdersReplica(),
         "mosaik-tpcc" => new CompanyReplica(),
         "quic-sink" => new QuicSink(),

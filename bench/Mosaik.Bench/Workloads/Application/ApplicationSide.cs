@@ -4,7 +4,7 @@ using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Application;
 
-/// <summary>Measures three application processes that all make calls. The latency is that of the process with the highest p99.</summary>
+/// <summary>Measures application processes that all make calls. The latency is that of the process with the highest p99.</summary>
 /// <remarks>
 /// The warm-up takes much longer than a round, so the processes serve all rounds and variants, and are idle in between. A side without
 /// warm-up variants measures the first seconds of new processes instead.
@@ -18,7 +18,9 @@ internal class ApplicationSide(string name, IReadOnlyList<string> warmUpVariants
 
     public string Name => name;
 
-    public bool IsEncrypted => name != "postgres";
+    public bool IsEncrypted => name is not ("postgres" or "sqlite");
+
+    public int Processes { get; init; } = 3;
 
     public Func<NodeProcess> Launch { get; init; } = () => NodeProcess.Launch(name == "postgres" ? "postgres-replica" : "mosaik-replica", core: null);
 
@@ -28,7 +30,7 @@ internal class ApplicationSide(string name, IReadOnlyList<string> warmUpVariants
     {
         if (_nodes.Count > 0)
             return;
-        var addresses = ClusterSide.FreeAddresses(3);
+        var addresses = ClusterSide.FreeAddresses(Processes);
         _nodes.AddRange(addresses.Select(_ => Launch()));
         await Task.WhenAll(_nodes.Select((node, i) => node.StartAsync(new NodeStart(addresses[i], string.Join(' ', addresses), 0, 0) { Variant = plan.Variant })));
         await PrepareAsync(_nodes);

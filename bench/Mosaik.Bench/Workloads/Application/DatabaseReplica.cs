@@ -15,7 +15,7 @@ internal sealed partial class DatabaseReplica : ApplicationReplica
 
     public override async Task<NodeReady> StartAsync(NodeStart start)
     {
-        _network = await OpenNode.StartAsync("bench", NodeOptions.Create(start, _folder));
+        _network = await Network.StartAsync("bench", NodeOptions.Create(start, _folder.Path));
         var options = new CollectionOptions { Format = RuntimeFeature.IsDynamicCodeSupported ? null : DatumFormat.Json(ShopJson.Default) };
         _shop = _network.Collections.Database("main", static schema => new Shop(schema), options);
         await _shop.When.Online();

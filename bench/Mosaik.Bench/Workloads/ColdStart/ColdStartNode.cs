@@ -8,7 +8,7 @@ using Mosaik.Groups;
 namespace Mosaik.Bench.Workloads.ColdStart;
 
 /// <summary>
-/// A node with default settings and all other nodes as its seed peers. It reports ready after its first operation, and then stays idle.
+/// A node with all other nodes as its seed peers. It reports ready after its first operation, and then stays idle.
 /// </summary>
 internal sealed class ColdStartNode : INodeRole
 {
@@ -33,7 +33,8 @@ internal sealed class ColdStartNode : INodeRole
         _folder = start.Variant == "services" ? new DiskFolder() : null;
 
         // A single node is configured like a user's first program, without a fixed identity key or port.
-        _network = await OpenNode.StartAsync("bench", all.Length == 1 ? new() { BindAddresses = [new(IPAddress.Loopback, 0)] } : NodeOptions.Create(start, _folder));
+        var nodeOptions = all.Length == 1 ? new() { BindAddresses = [new(IPAddress.Loopback, 0)] } : NodeOptions.Create(start, _folder?.Path);
+        _network = await Network.StartAsync("bench", _folder is null ? OpenNode.Configure(nodeOptions) : nodeOptions);
         if (start.Variant == "services")
         {
             var database = _network.Collections.Database("main", static schema => new TwentyTables(schema));

@@ -3,11 +3,11 @@ using Mosaik.Collections;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>A node with a Mosaik cache. Each set waits for all other nodes, however slow, so the slowest node determines the rate.</summary>
+/// <summary>A node with a Mosaik cache and default settings. Each set waits for all other nodes, so the slowest node determines the rate.</summary>
 internal sealed class CacheNode : CacheCallers
 {
     private Network? _network;
-    private Cache<string, byte[]>? _cache;
+    private Cache<string, Session>? _cache;
     private int _others;
 
     public override async ValueTask DisposeAsync()
@@ -18,9 +18,8 @@ internal sealed class CacheNode : CacheCallers
 
     protected override async Task OpenAsync(NodeStart start)
     {
-        _network = await CollectionMember.JoinAsync(start);
-        _cache = _network.Collections.Cache<string, byte[]>(
-            "bench", new CacheOptions { Lifetime = TimeSpan.FromMinutes(10), ResponseTimeout = TimeSpan.FromHours(1) });
+        _network = await Network.StartAsync("bench", NodeOptions.Create(start, directory: null));
+        _cache = _network.Collections.Cache<string, Session>("bench", new CacheOptions { Lifetime = TimeSpan.FromMinutes(10) });
         _others = Array.IndexOf(start.Key.Split(' '), start.Address);
         while (_cache.Members.Count < _others)
             await Task.Delay(10);
@@ -32,7 +31,7 @@ internal sealed class CacheNode : CacheCallers
             throw new InvalidOperationException("A node disconnected, so the sets did not wait for it.");
     }
 
-    protected override async ValueTask<byte[]?> GetAsync(string key) => (await _cache!.GetAsync(key)).Value; // set by OpenAsync
+    protected override async ValueTask<Session?> GetAsync(string key) => (await _cache!.GetAsync(key)).Value; // set by OpenAsync
 
-    protected override ValueTask SetAsync(string key, byte[] value) => _cache!.SetAsync(key, value); // set by OpenAsync
+    protected override ValueTask SetAsync(string key, Session value) => _cache!.SetAsync(key, value); // set by OpenAsync
 }

@@ -8,11 +8,20 @@ using Mosaik.Primitives;
 namespace Mosaik.Bench.Workloads.Groups;
 
 /// <summary>
-/// A Mosaik group member for benchmarks R1 to R5. It runs its own node on loopback, with an identity key that the others can derive.
+/// A Mosaik group member for benchmarks R1 to R5 and R7. It runs its own node on loopback, with an identity key that the others can derive.
 /// </summary>
 internal sealed class BenchGroup : IAsyncDisposable
 {
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(50);
+
+    private static readonly ConsensusOptions ComparableTimeouts = new()
+    {
+        HeartbeatInterval = ElectionTimes.Heartbeat,
+        HeartbeatJitter = TimeSpan.Zero,
+        ElectionTimeout = ElectionTimes.MinTimeout,
+        ElectionTimeoutJitter = ElectionTimes.MaxTimeout - ElectionTimes.MinTimeout,
+        BootstrapDelay = TimeSpan.FromSeconds(1),
+    };
 
     private readonly Network _network;
     private readonly DiskFolder? _folder;
@@ -25,26 +34,27 @@ internal sealed class BenchGroup : IAsyncDisposable
     /// <param name="localEndPoint">The member's address. If it is not in <paramref name="all"/>, the node joins as a non-voting client.</param>
     /// <param name="all">The addresses of the members.</param>
     /// <param name="plan">The settings.</param>
-    public static async Task<BenchGroup> StartAsync(IPEndPoint localEndPoint, IPEndPoint[] all, ConsensusPlan plan)
+    /// <param name="directory">A data directory that outlives the member, or null for a temporary one if the plan needs a disk.</param>
+    public static async Task<BenchGroup> StartAsync(IPEndPoint localEndPoint, IPEndPoint[] all, ConsensusPlan plan, string? directory = null)
     {
-        var folder = plan.IsOnDisk ? new DiskFolder() : null;
-        var network = await StartNodeAsync(localEndPoint, folder?.Path);
-        var options = plan.IsAvailable ? new GroupOptions() : GroupOptions.Replicas(all.Length) with
+        var folder = plan.IsOnDisk && directory is null ? new DiskFolder() : null;
+        directory ??= folder?.Path;
+        var network = plan.HasDefaults
+            ? await Network.StartAsync("bench", NodeOptions.Create(localEndPoint, all, directory))
+            : await StartNodeAsync(localEndPoint, directory);
+        var options = plan switch
         {
-            VoterReplacementDelay = plan.HasDefaults ? TimeSpan.FromSeconds(2) : ElectionTimes.MaxTimeout,
-            Role = all.Contains(localEndPoint) ? GroupRole.Voter : GroupRole.Learner,
-        };
-        var group = network.Groups.Join(GroupKey.FromSecret("bench"), new CountingMachine(), plan.HasDefaults ? options : options with
-        {
-            Consensus = new ConsensusOptions
+            { HasDefaults: true, IsOnDisk: true } => new GroupOptions(),
+            { HasDefaults: true } => GroupOptions.Replicas(all.Length) with { IsStored = false },
+            { IsAvailable: true } => new GroupOptions { Consensus = ComparableTimeouts },
+            _ => GroupOptions.Replicas(all.Length) with
             {
-                HeartbeatInterval = ElectionTimes.Heartbeat,
-                HeartbeatJitter = TimeSpan.Zero,
-                ElectionTimeout = ElectionTimes.MinTimeout,
-                ElectionTimeoutJitter = ElectionTimes.MaxTimeout - ElectionTimes.MinTimeout,
-                BootstrapDelay = TimeSpan.FromSeconds(1),
+                Consensus = ComparableTimeouts,
+                VoterReplacementDelay = ElectionTimes.MaxTimeout,
+                Role = all.Contains(localEndPoint) ? GroupRole.Voter : GroupRole.Learner,
             },
-        });
+        };
+        var group = network.Groups.Join(GroupKey.FromSecret("bench"), new CountingMachine(), options);
         var started = new BenchGroup(network, group, folder);
         try
         {
@@ -63,7 +73,7 @@ internal sealed class BenchGroup : IAsyncDisposable
     /// <summary>Starts a node whose identity key is derived from its address.</summary>
     public static async Task<Network> StartNodeAsync(IPEndPoint localEndPoint, string? dataDirectory, string? backup = null) => await OpenNode.StartAsync("bench", new NetworkOptions
     {
-        SecretKey = KeyOf(localEndPoint),
+        SecretKey = NodeOptions.KeyOf(localEndPoint),
         DataDirectory = dataDirectory,
         Backup = backup,
         BindAddresses = [localEndPoint],
@@ -75,7 +85,7 @@ internal sealed class BenchGroup : IAsyncDisposable
     {
         try
         {
-            await network.SyncWithAsync(new EndpointAddress(KeyOf(other).PeerId, new TransportAddress.Ip(other)));
+            await network.SyncWithAsync(new EndpointAddress(NodeOptions.KeyOf(other).PeerId, new TransportAddress.Ip(other)));
         }
         catch (MosaikException)
         {
@@ -89,8 +99,6 @@ internal sealed class BenchGroup : IAsyncDisposable
         await _network.DisposeAsync();
         _folder?.Dispose();
     }
-
-    private static SecretKey KeyOf(IPEndPoint address) => SecretKey.FromText($"bench {address}");
 
     private async Task WaitForMembersAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {

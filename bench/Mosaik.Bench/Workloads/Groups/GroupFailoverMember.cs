@@ -28,7 +28,7 @@ internal sealed class GroupFailoverMember : INodeRole
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
         IPEndPoint[] all = [.. start.Key.Split(' ').Select(IPEndPoint.Parse)];
-        _member = await BenchGroup.StartAsync(IPEndPoint.Parse(start.Address), all, ConsensusPlan.Parse(start.Variant));
+        _member = await BenchGroup.StartAsync(IPEndPoint.Parse(start.Address), all, ConsensusPlan.Parse(start.Variant), start.DataDirectory);
         return new NodeReady(start.Address, "");
     }
 
@@ -51,7 +51,7 @@ internal sealed class GroupFailoverMember : INodeRole
             try
             {
                 await group.ExecuteAsync(_command);
-                if (group.Leader != before)
+                if (group.Leader is { } leader && leader != before)
                     return Stopwatch.GetTimestamp() / (double)Stopwatch.Frequency;
             }
             catch (GroupOfflineException)

@@ -4,17 +4,25 @@ using Mosaik.Bench.Contracts.Consensus;
 
 namespace Mosaik.Bench.Workloads.Groups;
 
-/// <summary>Measures Mosaik's failover (benchmarks R4 and R7): runs three member processes and kills the leader.</summary>
+/// <summary>Measures Mosaik's failover (benchmarks R4 and R7): runs three member processes and kills the leader. A member with a disk restarts with its data.</summary>
 internal sealed class GroupFailoverSide(string variant) : FailoverSide("mosaik")
 {
     private readonly List<Member> _members = [];
+    private readonly List<DiskFolder> _folders = [];
     private Member? _killed;
 
     public override async ValueTask StartAsync(RunPlan plan)
     {
-        var addresses = ClusterSide.FreeAddresses(ConsensusPlan.Parse(variant).Members);
+        var group = ConsensusPlan.Parse(variant);
+        var addresses = ClusterSide.FreeAddresses(group.Members);
         foreach (var address in addresses)
-            _members.Add(new Member(Launch(), new NodeStart(address, string.Join(' ', addresses), 1, 0) { Variant = variant }));
+        {
+            if (group.IsOnDisk)
+                _folders.Add(new DiskFolder());
+            var start = new NodeStart(address, string.Join(' ', addresses), 1, 0) { Variant = variant, DataDirectory = _folders.LastOrDefault()?.Path };
+            _members.Add(new Member(Launch(), start));
+        }
+
         await Task.WhenAll(_members.Select(static m => m.Node.StartAsync(m.Start)));
     }
 
@@ -22,6 +30,8 @@ internal sealed class GroupFailoverSide(string variant) : FailoverSide("mosaik")
     {
         await Task.WhenAll(_members.Select(static m => m.Node.DisposeAsync().AsTask()));
         _members.Clear();
+        _folders.ForEach(static folder => folder.Dispose());
+        _folders.Clear();
     }
 
     protected override async Task<TimeSpan> KillLeaderAsync()

@@ -50,7 +50,7 @@ internal static class GroupWorkloads
         ["n=3,inflight=128", "n=3,inflight=16", "n=3,inflight=1024", "n=3,inflight=128,available"], 2, [Placement.Free])
     {
         QuickVariants = ["n=3,inflight=128"],
-        Ours = static variant => Ours(variant, Rate),
+        Ours = static variant => Ours(ConsensusPlan.Parse(variant).IsAvailable ? variant : variant + ",defaults", Rate),
         Peers = static variant => Peers(variant, Rate, "dotnext", "dotnext-log"),
         Targets = static (variant, peer) => (variant, peer) switch
         {
@@ -98,9 +98,9 @@ internal static class GroupWorkloads
     };
 
     private static Workload R7() => new(
-        "R7", "groups with default timeouts, the leader is killed or frozen: time to the next commit", "p50", ["killed", "silent"], 2, [Placement.Free])
+        "R7", "groups with default settings and disks, the leader is killed or frozen: time to the next commit", "p50", ["killed", "silent"], 2, [Placement.Free])
     {
-        Ours = static variant => new GroupFailoverSide("n=3,defaults") { IsEncrypted = true, FreezesLeader = variant == "silent", ReportsMedian = true },
+        Ours = static variant => new GroupFailoverSide("n=3,disk,defaults") { IsEncrypted = true, FreezesLeader = variant == "silent", ReportsMedian = true },
         Peers = static variant =>
         [
             .. variant == "killed" ? [static () => new FixedLimit("crash-limit", 500, "ms")] : Array.Empty<Func<IWorkloadSide>>(),

@@ -2,7 +2,6 @@ using System.Net;
 using System.Threading.Channels;
 using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Contracts.Consensus;
-using Mosaik.Bench.Workloads.Groups;
 using Mosaik.Groups;
 using Mosaik.Jobs;
 using Mosaik.Primitives;
@@ -36,10 +35,9 @@ internal sealed class PublisherMember : ConsensusMember
     protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
         (_folder, _command) = (new DiskFolder(), new byte[Plan.Size - 1]);
-        _network = await BenchGroup.StartNodeAsync(localEndPoint, _folder.Path);
-        _queue = _network.Jobs.WorkQueue<byte[]>(QueueName, new() { Safety = Safety.Majority(all.Length) });
-        _group = _network.Groups.Join(GroupKey.FromSecret("bench"), new PublishingMachine(), GroupOptions.Replicas(all.Length));
-        await BenchGroup.SyncWithPeersAsync(_network, all.Where(other => !other.Equals(localEndPoint)));
+        _network = await Network.StartAsync("bench", NodeOptions.Create(localEndPoint, all, _folder.Path));
+        _queue = _network.Jobs.WorkQueue<byte[]>(QueueName);
+        _group = _network.Groups.Join(GroupKey.FromSecret("bench"), new PublishingMachine());
         await _queue.When.RosterComplete();
         await _group.When.RosterComplete();
     }

@@ -1,8 +1,6 @@
 using System.Net;
 using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Contracts.Consensus;
-using Mosaik.Bench.Workloads.Groups;
-using Mosaik.Groups;
 using Mosaik.Jobs;
 
 namespace Mosaik.Bench.Workloads.Jobs;
@@ -25,9 +23,8 @@ internal sealed class QueueMember : QueueClient
     protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
         (_folder, _payload) = (new DiskFolder(), new string('x', Plan.Size - "\"\"".Length));
-        _network = await BenchGroup.StartNodeAsync(localEndPoint, _folder.Path);
-        _queue = _network.Jobs.WorkQueue<string>("bench", new() { Safety = Safety.Majority(all.Length) });
-        await BenchGroup.SyncWithPeersAsync(_network, all.Where(other => !other.Equals(localEndPoint)));
+        _network = await Network.StartAsync("bench", NodeOptions.Create(localEndPoint, all, _folder.Path));
+        _queue = _network.Jobs.WorkQueue<string>("bench");
         await _queue.When.RosterComplete();
     }
 

@@ -18,7 +18,7 @@ internal sealed class OrdersCluster(IReadOnlyList<string>? addresses = null) : I
     /// <summary>Starts replicas that are not running, and waits until they are ready.</summary>
     public Task StartAsync(params int[] replicas) => Task.WhenAll(replicas.Select(replica =>
         (_nodes[replica] = NodeProcess.Launch(OrdersReplica.Role, core: null))
-        .StartAsync(new NodeStart(_addresses[replica], string.Join(' ', _addresses), 0, 0) { Variant = _folders[replica].Path })));
+        .StartAsync(new NodeStart(_addresses[replica], string.Join(' ', _addresses), 0, 0) { DataDirectory = _folders[replica].Path })));
 
     public Task<MeasureResult> SendAsync(int replica, string request) =>
         _nodes[replica]!.MeasureAsync(new MeasureRequest(0, 1, 0) { Variant = request }); // the replica is running

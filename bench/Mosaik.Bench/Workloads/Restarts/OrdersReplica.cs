@@ -5,7 +5,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Bench.Workloads.Restarts;
 
-/// <summary>A replica of benchmark P6. <see cref="NodeStart.Variant"/> carries its data directory.</summary>
+/// <summary>A replica of benchmark P6.</summary>
 internal sealed class OrdersReplica : INodeRole
 {
     public const string Role = "orders-replica";
@@ -22,7 +22,7 @@ internal sealed class OrdersReplica : INodeRole
 
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
-        _network = await OpenNode.StartAsync("bench", NodeOptions.CreateWithDirectory(start, start.Variant) with { ShutdownTimeout = ShutdownTimeout });
+        _network = await Network.StartAsync("bench", NodeOptions.Create(start, start.DataDirectory) with { ShutdownTimeout = ShutdownTimeout });
         _shop = _network.Collections.Database("main", static schema => new Shop(schema));
         while (!_network.CheckReadiness().IsReady)
             await Task.Delay(ProbeInterval);

@@ -1,7 +1,4 @@
-using PolyType;
-
 namespace Mosaik.Bench.Workloads.Sharing;
 
-/// <summary>A message of benchmarks S8 and S9. <paramref name="DueAt"/> is a timestamp at a fixed rate, and zero at the maximum rate.</summary>
-[GenerateShape]
-internal sealed partial record KeyedMessage(int Key, long DueAt, byte[] Padding);
+/// <summary>A message of benchmark S9. <paramref name="DueAt"/> is the timestamp at which the producer should have written it.</summary>
+internal sealed record KeyedMessage(int Key, long DueAt);

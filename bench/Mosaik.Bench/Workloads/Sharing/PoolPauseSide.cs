@@ -8,8 +8,11 @@ namespace Mosaik.Bench.Workloads.Sharing;
 /// </summary>
 /// <param name="name">The name of the side.</param>
 /// <param name="change"><c>kill</c>, <c>freeze</c>, <c>join</c>, or <c>none</c> for the baseline of a join.</param>
-internal sealed class PoolPauseSide(string name, string change) : PoolSide(name, "mosaik")
+internal sealed class PoolPauseSide(string name, string change) : PoolSide(name, "mosaik", "keyed", SharingWorkloads.Members)
 {
+    /// <summary>The <see cref="NodeStart.Variant"/> of a node that becomes a member only at its first measurement.</summary>
+    public const string Newcomer = "newcomer";
+
     private const int MaxJoinWindows = 10;
 
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(0.5);
@@ -19,10 +22,10 @@ internal sealed class PoolPauseSide(string name, string change) : PoolSide(name,
 
     public override async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        if (Members.Count < PoolProducer.Members)
+        if (Members.Count < SharingWorkloads.Members)
             await StartMemberAsync();
         var remaining = Members;
-        var changing = change is "kill" or "freeze" ? remaining[0] : await StartMemberAsync(SharingMember.Newcomer);
+        var changing = change is "kill" or "freeze" ? remaining[0] : await StartMemberAsync(Newcomer);
         var isFailure = remaining.Remove(changing);
         await WriteAsync(WarmUp);
         await CollectAsync(remaining);
@@ -65,5 +68,5 @@ internal sealed class PoolPauseSide(string name, string change) : PoolSide(name,
     }
 
     private Task<MeasureResult> WriteAsync(TimeSpan window) =>
-        Producer.MeasureAsync(new MeasureRequest(0, window.TotalSeconds, 0) { Variant = PoolProducer.Paced });
+        Producer.MeasureAsync(new MeasureRequest(0, window.TotalSeconds, 0) { Variant = PoolMember.Paced });
 }

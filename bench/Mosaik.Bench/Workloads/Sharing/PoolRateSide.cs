@@ -4,8 +4,8 @@ using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Sharing;
 
-/// <summary>Measures benchmark S8: the time from the first write until the members have handled every message.</summary>
-internal sealed class PoolRateSide(string system) : PoolSide(system, system)
+/// <summary>Measures benchmarks S1 and S8: the time from the first write until the receivers have handled every message.</summary>
+internal sealed class PoolRateSide(string name, string system, string type, int receivers) : PoolSide(name, system, type, receivers)
 {
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(60);
 
@@ -30,7 +30,7 @@ internal sealed class PoolRateSide(string system) : PoolSide(system, system)
             if (handled == written.Operations)
                 break;
             if (handled > written.Operations || drain.Elapsed > DrainTimeout)
-                throw new InvalidDataException($"The members have handled {handled} of {written.Operations} messages.");
+                throw new InvalidDataException($"The receivers have handled {handled} of {written.Operations} messages.");
             await Task.Delay(10);
         }
 
@@ -41,5 +41,5 @@ internal sealed class PoolRateSide(string system) : PoolSide(system, system)
         };
     }
 
-    private double GetBrokerCpuSeconds() => Name == "mosaik" ? 0 : Brokers.CpuSeconds("nats-server");
+    private double GetBrokerCpuSeconds() => UsesNats ? Brokers.CpuSeconds("nats-server") : 0;
 }

@@ -1,23 +1,27 @@
 using Mosaik.Bench.Contracts;
-using Mosaik.Bench.Contracts.Messaging;
+using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Sharing;
 
-/// <summary>The processes of a producer and of the members that share its messages.</summary>
+/// <summary>The processes of a producer and of its receivers: one consumer, or several members that share its messages.</summary>
 /// <param name="name">The name of the side.</param>
-/// <param name="system">The prefix of the roles' names.</param>
-internal abstract class PoolSide(string name, string system) : IWorkloadSide
+/// <param name="system">The system whose roles the processes run.</param>
+/// <param name="type">The name of the message type.</param>
+/// <param name="receivers">The number of receivers.</param>
+internal abstract class PoolSide(string name, string system, string type, int receivers) : IWorkloadSide
 {
     private readonly List<NodeProcess> _processes = [];
     private string _address = "";
 
     public string Name => name;
 
-    public bool IsEncrypted => system == "mosaik";
+    public bool IsEncrypted => !UsesNats;
 
-    public string? UnavailableReason { get; init; }
+    public string? UnavailableReason => UsesNats ? Brokers.GetUnavailableReason("nats") : null;
 
     public bool IsReusable => true;
+
+    protected bool UsesNats => system.StartsWith("nats", StringComparison.Ordinal);
 
     protected NodeProcess Producer => _processes[0];
 
@@ -25,9 +29,9 @@ internal abstract class PoolSide(string name, string system) : IWorkloadSide
 
     public virtual async ValueTask StartAsync(RunPlan plan)
     {
-        _processes.Add(NodeProcess.Launch($"{system}-pool-producer", core: null));
-        _address = (await Producer.StartAsync(new NodeStart("", "", 1, 0))).Address;
-        await Task.WhenAll(Enumerable.Range(0, PoolProducer.Members).Select(_ => StartMemberAsync()));
+        _processes.Add(NodeProcess.Launch($"{system}/{type}/producer", core: null));
+        _address = (await Producer.StartAsync(new NodeStart("", "", receivers, 0))).Address;
+        await Task.WhenAll(Enumerable.Range(0, receivers).Select(_ => StartMemberAsync()));
     }
 
     public abstract ValueTask<Sample> RunAsync(RunPlan plan);
@@ -43,7 +47,7 @@ internal abstract class PoolSide(string name, string system) : IWorkloadSide
 
     protected async Task<NodeProcess> StartMemberAsync(string variant = "")
     {
-        var member = NodeProcess.Launch($"{system}-pool-member", core: null);
+        var member = NodeProcess.Launch($"{system}/{type}/{(receivers == 1 ? "consumer" : "member")}", core: null);
         _processes.Add(member);
         await member.StartAsync(new NodeStart(_address, "", 1, 0) { Variant = variant });
         return member;

@@ -1,36 +1,32 @@
-using System.Threading.Channels;
 using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Contracts.Messaging;
-using Mosaik.Bench.Workloads.Streams;
 using Mosaik.Streams;
 
 namespace Mosaik.Bench.Workloads.Sharing;
 
-/// <summary>A producer with the default options, whose stream has a shared subscription.</summary>
-internal sealed class SharingProducer : PoolProducer
+/// <summary>A producer that waits for <see cref="NodeStart.Concurrency"/> consumers or members before it writes.</summary>
+internal sealed class SharingProducer<T>(NetworkOptions options, ProducerOptions<T>? producerOptions, Func<int, long, T> create) : PoolProducer<T>(create)
 {
-    private readonly byte[] _padding = new byte[MessageBytes - 4]; // the key, a zero timestamp and the length need four bytes
-    private readonly Channel<KeyedMessage> _abandoned = Channel.CreateUnbounded<KeyedMessage>();
     private Network _network = null!; // StartAsync sets it
-    private Producer<KeyedMessage> _producer = null!; // StartAsync sets it
+    private Producer<T> _producer = null!; // StartAsync sets it
+    private int _receivers;
 
     public override async Task<NodeReady> StartAsync(NodeStart start)
     {
-        _network = await StreamConsumers.StartNodeAsync();
-        _producer = _network.Streams.Produce(new ProducerOptions<KeyedMessage> { UndeliveredSink = _abandoned.Writer });
+        _network = await Network.StartAsync("bench", options);
+        (_producer, _receivers) = (_network.Streams.Produce(producerOptions), start.Concurrency);
         return new NodeReady($"{_network.Local.Address}", "");
     }
 
     public override async Task<MeasureResult> MeasureAsync(MeasureRequest measure)
     {
-        await _producer.When.Subscribed().AtLeast(Members);
-        var result = await base.MeasureAsync(measure);
-        return _abandoned.Reader.Count == 0 ? result : throw new InvalidDataException($"The producer has given up {_abandoned.Reader.Count} messages.");
+        await _producer.When.Subscribed().AtLeast(_receivers);
+        return await base.MeasureAsync(measure);
     }
 
     public override ValueTask DisposeAsync() => _network.DisposeAsync();
 
-    protected override ValueTask WriteAsync(int key, long dueAt) => _producer.WriteAsync(new KeyedMessage(key, dueAt, _padding));
+    protected override ValueTask WriteAsync(T message) => _producer.WriteAsync(message);
 
     protected override ValueTask FlushAsync() => _producer.FlushAsync();
 }

@@ -7,7 +7,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Bench.Workloads.Streams;
 
-/// <summary>The receiver of benchmarks S1 to S7: one Mosaik node, on which each consumer has separate connections to all producers.</summary>
+/// <summary>The receiver of benchmarks S2 to S7: one Mosaik node, on which each consumer has separate connections to all producers.</summary>
 internal sealed class StreamConsumers : MessageConsumers
 {
     private readonly List<Task> _loops = [];

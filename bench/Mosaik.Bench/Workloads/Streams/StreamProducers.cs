@@ -7,7 +7,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Bench.Workloads.Streams;
 
-/// <summary>The senders of benchmarks S1 to S7. Each producer is a separate node, and all run in one process.</summary>
+/// <summary>The senders of benchmarks S2 to S7. Each producer is a separate node, and all run in one process.</summary>
 internal sealed class StreamProducers : MessageProducers
 {
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(20);

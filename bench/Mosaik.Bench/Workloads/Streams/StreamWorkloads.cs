@@ -3,15 +3,13 @@ using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Streams;
 
-/// <summary>Defines benchmarks S1 to S7: throughput and latency of streams.</summary>
+/// <summary>Defines benchmarks S2 to S7: throughput and latency of streams of raw bytes.</summary>
 internal static class StreamWorkloads
 {
-    private static readonly string[] MaximumRateVariants = ["size=64", "size=32", "size=256", "size=1024"];
-
     private const double MegaByte = 1e6;
     private const string EncryptedDatapath = "datapath-x10";
 
-    public static IReadOnlyList<Workload> All { get; } = [S1(), S2(), S3(), S4(), S5(), S6(), S7()];
+    public static IReadOnlyList<Workload> All { get; } = [S2(), S3(), S4(), S5(), S6(), S7()];
 
     public static INodeRole? CreateRole(string name) => name switch
     {
@@ -20,23 +18,6 @@ internal static class StreamWorkloads
         "udp-consumers" => new PlainUdpConsumers(),
         "udp-producers" => new PlainUdpProducers(),
         _ => null,
-    };
-
-    private static Workload S1() => new(
-        "S1", "streams 1 to 1, maximum rate", "rate", MaximumRateVariants, 2, [Placement.Free])
-    {
-        QuickVariants = ["size=64"],
-        Ours = static variant => Ours(variant),
-        Peers = static variant => variant == "size=64"
-            ? [Peer("nats", variant), Peer("redis", variant), Peer("netmq", variant)]
-            : [Peer("nats", variant)],
-        Targets = static (variant, peer) => (variant, peer) switch
-        {
-            ("size=64", "nats") => new Target(3.5, 5),
-            ("size=64", "redis") => new Target(1.5, null),
-            _ => null,
-        },
-        Floor = EncryptedDatapath,
     };
 
     private static Workload S2() => new(
@@ -121,7 +102,6 @@ internal static class StreamWorkloads
     private static TwoNodeSide Ours(string variant, string unit = "1/s", double divisor = 1, bool latency = false, string name = "mosaik") =>
         new(name, "stream-consumers", "stream-producers", measureAtServer: true, unit, divisor, Start(variant), 0, Catalog.CreateRole)
         {
-            IsReusable = MaximumRateVariants.Contains(variant),
             MeasuresLatency = latency,
         };
 
@@ -130,7 +110,6 @@ internal static class StreamWorkloads
             peer, peer + "-consumers", peer + "-producers", measureAtServer: true, unit, divisor, Start(variant), 0, Catalog.CreateRole)
         {
             IsEncrypted = false,
-            IsReusable = MaximumRateVariants.Contains(variant),
             MeasuresLatency = latency,
             UnavailableReason = Brokers.GetUnavailableReason(peer),
         };

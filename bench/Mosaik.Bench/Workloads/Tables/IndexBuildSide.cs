@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Net;
 using Mosaik.Bench.Contracts;
 using Mosaik.Collections;
 
@@ -19,7 +18,7 @@ internal sealed class IndexBuildSide : IWorkloadSide
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
         using var folder = new DiskFolder();
-        await using var network = await OpenNode.StartAsync("bench", new NetworkOptions { Replicas = 1, DataDirectory = folder.Path, BindAddresses = [new(IPAddress.Loopback, 0)] });
+        await using var network = await Network.StartAsync("bench", new NetworkOptions { DataDirectory = folder.Path });
         var old = network.Collections.Database("main", static schema => new Shop(schema, hasIndex: false));
         await old.When.Online();
         foreach (var ids in Enumerable.Range(0, Rows).Chunk(2000))

@@ -22,7 +22,7 @@ internal sealed class CompanyReplica : TpccReplica
 
     protected override async Task OpenAsync(NodeStart start)
     {
-        _network = await OpenNode.StartAsync("bench", NodeOptions.Create(start, _folder));
+        _network = await Network.StartAsync("bench", NodeOptions.Create(start, _folder.Path));
         _company = Company.Open(_network);
         _terminal = new Terminal(_company, Scale, Random.Shared, TimeProvider.System, CountRun);
         await _company.When.Online();

@@ -28,7 +28,7 @@ internal static class TpccWorkload
         {
             Ours = _ => mosaik,
             Peers = _ => [() => postgres],
-            Targets = static (_, _) => null,
+            Targets = static (_, _) => new Target(1.5, null),
             CloseSharedProcessesAsync = () => Task.WhenAll(mosaik.CloseAsync(), postgres.CloseAsync()),
         };
     }

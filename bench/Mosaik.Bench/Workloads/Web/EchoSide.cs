@@ -4,7 +4,7 @@ using Mosaik.Bench.Contracts.Consensus;
 namespace Mosaik.Bench.Workloads.Web;
 
 /// <summary>Measures calls between two Mosaik.Bench.Web processes for benchmark U1, with Mosaik's functions or with gRPC.</summary>
-internal sealed class EchoSide(string name, int callers) : IWorkloadSide
+internal sealed class EchoSide(string name, string type, int callers) : IWorkloadSide
 {
     private readonly List<NodeProcess> _nodes = [];
     private MeasureRequest? _measure;
@@ -17,9 +17,9 @@ internal sealed class EchoSide(string name, int callers) : IWorkloadSide
 
     public async ValueTask StartAsync(RunPlan plan)
     {
-        _nodes.Add(WebSide.LaunchProcess($"{name}-echo"));
+        _nodes.Add(WebSide.LaunchProcess($"{name}-{type}"));
         var server = await _nodes[0].StartAsync(new NodeStart(ClusterSide.FreeAddresses(1)[0], "", 0, 0));
-        _nodes.Add(WebSide.LaunchProcess($"{name}-echo"));
+        _nodes.Add(WebSide.LaunchProcess($"{name}-{type}"));
         await _nodes[1].StartAsync(new NodeStart(server.Address, server.Key, callers, 0));
     }
 

@@ -11,11 +11,12 @@ internal static class WebWorkloads
         Create("W1", "SignalR on three servers: 100 bytes to all clients, deliveries", ["clients=30", "clients=3"], "hub-server", "hub-clients", target: 1.7),
         Create("W2", "rate limits of three servers: decisions, with concurrent callers on each", ["callers=20", "callers=200", "callers=1", "callers=20,first"],
             "limit-server", null, target: 2),
-        new("U1", "function calls between two processes: an echo of 64 bytes", "rate", ["callers=64", "callers=1"], 2, [Placement.Free])
+        new("U1", "function calls between two processes: an echo", "rate", ["callers=64,tick", "callers=64,order", "callers=1,tick"], 2, [Placement.Free])
         {
-            Ours = static variant => new EchoSide("mosaik", CountOf(variant)),
-            Peers = static variant => [() => new EchoSide("grpc", CountOf(variant))],
-            Targets = static (variant, _) => new Target(1, CountOf(variant) == 64 ? 3 : 1.5),
+            QuickVariants = ["callers=64,tick", "callers=64,order"],
+            Ours = static variant => new EchoSide("mosaik", variant.Split(',')[1], CountOf(variant)),
+            Peers = static variant => [() => new EchoSide("grpc", variant.Split(',')[1], CountOf(variant))],
+            Targets = static (variant, _) => variant == "callers=64,order" ? new Target(4, null) : new Target(1, CountOf(variant) == 64 ? 3 : 1.5),
         },
     ];
 
