@@ -13,8 +13,10 @@ namespace Mosaik.Bench.Peers.Messaging;
 /// </summary>
 internal sealed class NatsPoolProducer<T>(bool usesJetStream, Func<int, long, T> create) : PoolProducer<T>(create)
 {
-    private static readonly int Credits = int.Parse(Environment.GetEnvironmentVariable("CREDITS") ?? "16");
     private const int MaxUnacknowledged = 1024;
+
+    // The window has at most 65,536 messages and 16 MiB, like that of CreditGate.
+    private static readonly int Credits = typeof(T) == typeof(Order) ? 16 : 64;
 
     private readonly string _subject = $"pool{Environment.ProcessId}";
     private readonly NatsConnection _connection = NatsPeer.Connect();

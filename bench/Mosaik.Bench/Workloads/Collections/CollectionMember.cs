@@ -33,7 +33,7 @@ internal sealed class CollectionMember(bool joinsLate) : INodeRole
     public static MeasureRequest Write(double seconds, long perSecond) => new(0, seconds, perSecond);
 
     /// <summary>Starts a node, and syncs it with the nodes that precede it in the address list.</summary>
-    public static async Task<Network> JoinAsync(NodeStart start)
+    private static async Task<Network> JoinAsync(NodeStart start)
     {
         var localEndPoint = IPEndPoint.Parse(start.Address);
         var network = await OpenNode.StartAsync("bench", new NetworkOptions
