@@ -41,7 +41,6 @@ internal sealed class BlogReplica(bool usesPostgres) : INodeRole
         _app = builder.Build();
         _app.MapRealWorldApi();
         await _app.StartAsync();
-        Console.Error.WriteLine("TEMP " + string.Join(",", _app.Services.GetServices<IStartupFilter>().Select(f => f.GetType().Name)));
         _client.BaseAddress = new Uri($"http://{start.Address}/api/");
         if (!usesPostgres)
             await _app.Services.GetRequiredService<Blog>().When.Online();
