@@ -122,6 +122,8 @@ public sealed class HandleTests : IDisposable
             () => { _ = map.CompareExchangeAsync("a", default, new string('x', 100)); });
         Assert.Equal("a", large.Arguments.Item1);
         Assert.Contains("MaxCommandBytes", large.Message, StringComparison.Ordinal);
+        var huge = Assert.Throws<CollectionEncodingException<string>>(() => { _ = map.RemoveAsync(new string('x', RaftWire.MaxCommandBytes + 1)); });
+        Assert.Contains("MaxCommandBytes", huge.Message, StringComparison.Ordinal);
         Assert.Throws<CollectionEncodingException<string>>(() => { _ = map.RemoveAsync("\ud800"); });
         Assert.Contains($"{map.StoreId:S}", large.Message, StringComparison.Ordinal);
         await using var none = nodes[0].Collections.PriorityQueue<int, int, int>("q", capacity: 0);

@@ -67,7 +67,7 @@ internal static class CommandEncoder
     public static int GetLimit(int maxCommandBytes) => Math.Min(maxCommandBytes, RaftWire.MaxCommandBytes);
 
     public static DatumTooLargeException CreateTooLargeException(OutputLimitException error, int maxCommandBytes) =>
-        error.MinimumBytes > RaftWire.MaxCommandBytes
+        maxCommandBytes >= RaftWire.MaxCommandBytes
             ? DatumTooLargeException.FromMinimumSize(error.MinimumBytes, RaftWire.MaxCommandBytes, setting: null)
             : DatumTooLargeException.FromMinimumSize(error.MinimumBytes, maxCommandBytes, nameof(GroupOptions.MaxCommandBytes));
 
