@@ -54,6 +54,9 @@ public sealed class QuicConnection : IAsyncDisposable
     /// <summary>The number of packets that the peer has acknowledged, and the number of stream bytes that it has sent.</summary>
     internal (long Acknowledgements, long ReceivedBytes) Counters => _driver.Counters;
 
+    /// <summary>The number of stream bytes that the peer has acknowledged or sent.</summary>
+    internal long TransferredBytes => _driver.TransferredBytes;
+
     /// <summary>Sends a PING frame, which the peer acknowledges.</summary>
     internal void Ping() => _driver.Ping();
 

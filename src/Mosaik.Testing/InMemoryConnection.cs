@@ -33,7 +33,7 @@ internal sealed class InMemoryConnection(
     private bool _isIdleTimerRunning;
     private int _idleTimerGeneration; // incremented to cancel the running timer
     private long _closedAt;
-    private long _acknowledgementCount, _receivedBytes;
+    private long _acknowledgementCount, _acknowledgedBytes, _receivedBytes;
     private Action? _onPortClosed;
 
     public long Id { get; } = id;
@@ -58,6 +58,8 @@ internal sealed class InMemoryConnection(
     public TransportCloseInfo? CloseInfo { get; private set; }
 
     public (long Acknowledgements, long ReceivedBytes) Counters => (Volatile.Read(ref _acknowledgementCount), Volatile.Read(ref _receivedBytes));
+
+    public long TransferredBytes => Volatile.Read(ref _acknowledgedBytes) + Volatile.Read(ref _receivedBytes);
 
     internal InMemoryTransportNetwork Network { get; } = network;
 
@@ -217,7 +219,7 @@ internal sealed class InMemoryConnection(
 
     public void SetPortClosedHandler(Action onClosed) => _onPortClosed = onClosed;
 
-    internal void OnAcknowledged() => _acknowledgementCount++;
+    internal void OnAcknowledged(int byteCount) => (_acknowledgementCount, _acknowledgedBytes) = (_acknowledgementCount + 1, _acknowledgedBytes + byteCount);
 
     internal void OnDataArrived(int byteCount) => _receivedBytes += byteCount;
 
@@ -310,7 +312,7 @@ internal sealed class InMemoryConnection(
     private void OnProbeArrived()
     {
         if (CloseInfo is null)
-            Network.Send(this, RemoteSide.OnAcknowledged);
+            Network.Send(this, () => RemoteSide.OnAcknowledged(byteCount: 0));
         else
             RespondAfterClose();
     }

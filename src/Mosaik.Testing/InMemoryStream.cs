@@ -290,7 +290,7 @@ internal sealed class InMemoryStream(
     private void OnAcknowledged(StreamChunk chunk)
     {
         _acknowledgedBytes += chunk.Length;
-        _connection.OnAcknowledged();
+        _connection.OnAcknowledged(chunk.Length);
         if (_ackWaiters.Count > 0)
             CompleteAcknowledgedWaiters();
         // Acknowledgements can be reordered, so the FIN may be acknowledged before earlier data.

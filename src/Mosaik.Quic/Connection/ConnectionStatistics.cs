@@ -15,6 +15,9 @@ internal sealed class ConnectionStatistics
     /// <summary>Sent packets that the peer has acknowledged.</summary>
     public ulong PacketsAcknowledged;
 
+    /// <summary>Sent stream bytes that the peer has acknowledged.</summary>
+    public ulong StreamBytesAcknowledged;
+
     public ulong DuplicatePackets;
 
     public ulong DecryptionFailures;

@@ -197,6 +197,7 @@ internal sealed partial class QuicConnectionCore
                     _multipath!.OnAcknowledged(frame);  // only _multipath sends these frames
                     break;
                 default:
+                    Statistics.StreamBytesAcknowledged += (ulong)frame.Length;
                     _streams.OnAcknowledged(frame);
                     break;
             }

@@ -17,6 +17,9 @@ internal sealed partial class ConnectionDriver
     /// <summary>Reads two counters of the core without the lock. A stale result is only an earlier count.</summary>
     public (long Acknowledgements, long ReceivedBytes) Counters => ((long)Core.Statistics.PacketsAcknowledged, (long)Core.ReceivedStreamBytes);
 
+    /// <inheritdoc cref="Counters"/>
+    public long TransferredBytes => (long)(Core.Statistics.StreamBytesAcknowledged + Core.ReceivedStreamBytes);
+
     public void Ping() => Driver.EventLoop.Run(static core => core.Ping(), Core);
 
     public ValueTask<bool> TryMigrateAsync(IPEndPoint remote, CancellationToken cancellationToken)

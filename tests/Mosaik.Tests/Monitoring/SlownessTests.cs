@@ -1,3 +1,4 @@
+using Mosaik.Groups;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
@@ -37,6 +38,44 @@ public sealed class SlownessTests
             await shop.DelayAsync(30);
             Assert.Equal(OutageReason.NoResponse, shop.Overview.Nodes[0].Outage?.Why);
         });
+    }
+
+    [Theory, InlineData("orders-1"), InlineData("copy")]
+    public void A_node_behind_a_snapshot_transfer_is_not_down_until_it_fails(string watching)
+    {
+        using var shop = new WatchedShop(1);
+        shop.World.Run(async () =>
+        {
+            var source = (await shop.StartAsync("orders-1")).Collections.Table<int, string>("rows", new() { Safety = Safety.Majority(1) });
+            await source.When.Online();
+            for (var key = 0; key < 600; key++)
+                await source.SetAsync(key, new string('x', 10_000));
+            await shop.StartAsync("copy");
+            shop.World.Links.Default = new LinkConditions { Bandwidth = 100_000 };
+            await using var watcher = shop[watching].Monitor.CreateWatcher(new WatchSettings { IncludesSelf = true });
+            _ = shop["copy"].Collections.Table<int, string>("rows", new() { Safety = Safety.Majority(1) });
+            for (var i = 0; i < 80; i++)
+                Assert.DoesNotContain((await watcher.WaitForNextAsync(default)).Nodes, static node => node.Outage is not null);
+            Assert.Contains(watcher.Overview.Nodes, static node => node.SlowResponse is not null);
+
+            // The link still delivers the data that it has queued.
+            shop.Partition(["orders-1"], ["copy"]);
+            await shop.DelayAsync(20);
+            Assert.Contains(watcher.Overview.Nodes, static node => node.Outage is not null);
+        });
+    }
+
+    [Fact]
+    public void Only_bulk_traffic_postpones_an_outage()
+    {
+        var pending = new PollReachability(3 * Second).WithResponse(default).WithRequest(default).WithTraffic(1_000_000, default);
+
+        Assert.NotNull(pending.WithTraffic(1_005_000, 3 * Second).GetOutageReason(3 * Second));
+        Assert.NotNull(pending.WithTraffic(1_100_000, 60 * Second).GetOutageReason(60 * Second));
+        Assert.NotNull(pending.WithTraffic(0, 3 * Second).GetOutageReason(3 * Second));
+        var busy = pending.WithTraffic(2_000_000, 10 * Second);
+        Assert.Null(busy.GetOutageReason(12 * Second));
+        Assert.NotNull(busy.GetOutageReason(13 * Second));
     }
 
     [Fact]

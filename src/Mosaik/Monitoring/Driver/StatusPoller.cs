@@ -55,7 +55,7 @@ internal sealed class StatusPoller(
     public void Start()
     {
         var token = _stopSource.Token;
-        Update(reachability => reachability.WithRequest(node.Now));
+        OnRequest();
         node.StartBackgroundTask(() => RunAsync(token));
     }
 
@@ -64,6 +64,8 @@ internal sealed class StatusPoller(
     {
         lock (_lock)
         {
+            if (_reachability.PendingSince is not null)
+                _reachability = WithTraffic(_reachability);
             if (!_isOutageRecorded && _reachability.RespondedAt is not null && _reachability.GetOutageReason(node.Now) is { } reason)
             {
                 _isOutageRecorded = true;
@@ -125,7 +127,7 @@ internal sealed class StatusPoller(
     {
         try
         {
-            Update(reachability => reachability.WithRequest(node.Now));
+            OnRequest();
             var link = await _client.OpenAsync(peer, token).ConfigureAwait(false);
             await using (link.ConfigureAwait(false))
             {
@@ -138,7 +140,7 @@ internal sealed class StatusPoller(
                     if (timing.Interval >= StatusClient.MaxIdleTime)
                         return timing.Interval; // the connection may not stay idle that long
                     await _client.DelayAsync(timing.Interval, token).ConfigureAwait(false);
-                    Update(reachability => reachability.WithRequest(node.Now));
+                    OnRequest();
                 }
             }
         }
@@ -161,6 +163,10 @@ internal sealed class StatusPoller(
             _watch = null; // the peer can no longer refute a report on this connection
         }
     }
+
+    private void OnRequest() => Update(reachability => WithTraffic(reachability.WithRequest(node.Now)));
+
+    private PollReachability WithTraffic(PollReachability reachability) => reachability.WithTraffic(node.Links.Peers.CountTransferredBytes(peer), node.Now);
 
     /// <summary>Records that the peer is reachable. <paramref name="hasNoStatus"/> means that it responded without a usable report.</summary>
     private void OnResponse(bool hasNoStatus, TransportAddress? path, TimeSpan? rtt)

@@ -32,6 +32,8 @@ internal sealed partial class PeerStateCore(Func<PeerStateCore.Connection, (long
 
     public bool IsEmpty => _connections.Count == 0;
 
+    public IReadOnlyList<Connection> Connections => _connections;
+
     /// <summary>A number that grows whenever the peer completes a handshake, or a sample finds a new acknowledgement.</summary>
     public long AnswerCount { get; private set; }
 

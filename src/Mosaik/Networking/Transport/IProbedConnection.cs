@@ -6,6 +6,9 @@ internal interface IProbedConnection : ITransportConnection
     /// <summary>Counters that grow when the peer acknowledges a packet, and when new stream data arrives. Reading them takes no lock.</summary>
     (long Acknowledgements, long ReceivedBytes) Counters { get; }
 
+    /// <summary>The number of stream bytes that the peer has acknowledged or sent. Reading it takes no lock.</summary>
+    long TransferredBytes { get; }
+
     /// <summary>Sends a packet that the peer's transport acknowledges, and that the peer's application does not see.</summary>
     void Probe();
 

@@ -29,6 +29,8 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : IProb
 
     public (long Acknowledgements, long ReceivedBytes) Counters => connection.Counters;
 
+    public long TransferredBytes => connection.TransferredBytes;
+
     public void Probe() => connection.Ping();
 
     public void SetPortClosedHandler(Action onClosed) => connection.PortUnreachableCallback = onClosed;

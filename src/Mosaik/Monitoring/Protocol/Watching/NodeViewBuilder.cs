@@ -217,7 +217,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
             {
                 Path = path,
                 Rtt = rtt,
-                SlowResponse = reachability?.SlowResponse,
+                SlowResponse = reachability?.Lateness,
                 Uptime = status?.Uptime ?? entry.UptimeAt(Now),
                 CpuPercent = reportsCpuTime ? 100 * node.Samples.GetRate(static s => s.Report.Details?.CpuTime.TotalSeconds) : null,
                 Quotas = status?.Details?.Quotas,

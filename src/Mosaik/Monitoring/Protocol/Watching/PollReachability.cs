@@ -10,6 +10,9 @@ internal sealed record PollReachability(TimeSpan Timeout)
     /// <summary>A node counts as slow until it has sent this many prompt responses in a row.</summary>
     private const int PromptResponsesToRecover = 3;
 
+    /// <summary>Traffic of this size and rate can delay a response. Heartbeats, which may also arrive from a hung process, stay far below.</summary>
+    private const int MinBulkBytes = 32 * 1024, MinBulkBytesPerSecond = 8 * 1024;
+
     /// <summary>A response in this range is slow. A later response marks the end of an outage, unless <see cref="Patience"/> covers it.</summary>
     private static readonly TimeSpan MinSlowResponse = TimeSpan.FromSeconds(2), MaxSlowResponse = TimeSpan.FromSeconds(10);
 
@@ -28,6 +31,9 @@ internal sealed record PollReachability(TimeSpan Timeout)
     /// <summary>The duration of the node's latest slow response, or null if the node responds promptly.</summary>
     public TimeSpan? SlowResponse { get; private init; }
 
+    /// <summary>Like <see cref="SlowResponse"/>, but includes a request that is still waiting behind bulk traffic.</summary>
+    public TimeSpan? Lateness => BusyFor >= MinSlowResponse + Grace ? BusyFor : SlowResponse;
+
     /// <summary>How long the local process was stalled while the pending request waited. That time says nothing about the node.</summary>
     public TimeSpan LocalStall { get; private init; }
 
@@ -42,6 +48,10 @@ internal sealed record PollReachability(TimeSpan Timeout)
     private OutageReason Reason { get; init; } // NoResponse (the default) until an explicit error occurs
 
     private int PromptResponses { get; init; }
+
+    private (long Bytes, TimeSpan At)? TrafficMark { get; init; }
+
+    private TimeSpan BusyFor { get; init; } // how long the pending request had waited when bulk traffic was last seen
 
     private TimeSpan Grace => RespondedAt is null ? FirstResponseGrace : TimeSpan.Zero;
 
@@ -61,8 +71,23 @@ internal sealed record PollReachability(TimeSpan Timeout)
         ? this // the outage was established before the stall
         : this with { LocalStall = LocalStall + TimeMath.Min(stall, GetWaitingTime(now)) };
 
-    /// <summary>Whether the pending request has waited longer than this node's responses usually take.</summary>
-    public bool IsOverdue(TimeSpan now) => GetWaitingTime(now) >= TimeMath.Max(Timeout + Grace, 2 * SlowResponse.GetValueOrDefault());
+    /// <summary>
+    /// Records the total of the bytes that the node has acknowledged or sent. Bulk traffic shows that the node is running, and on a slow link
+    /// the pending request waits behind it.
+    /// </summary>
+    public PollReachability WithTraffic(long totalBytes, TimeSpan now)
+    {
+        if (TrafficMark is not { } mark || totalBytes < mark.Bytes) // the total falls when a connection closes
+            return this with { TrafficMark = (totalBytes, now) };
+        var bytes = totalBytes - mark.Bytes;
+        if (bytes < MinBulkBytes)
+            return this;
+        var isBusy = bytes >= MinBulkBytesPerSecond * (now - mark.At).TotalSeconds;
+        return this with { TrafficMark = (totalBytes, now), BusyFor = isBusy ? GetWaitingTime(now) : BusyFor };
+    }
+
+    /// <summary>Whether the node has been silent for longer than its responses usually take.</summary>
+    public bool IsOverdue(TimeSpan now) => GetWaitingTime(now) - BusyFor >= TimeMath.Max(Timeout + Grace, 2 * SlowResponse.GetValueOrDefault());
 
     /// <summary>Records a failed attempt. A mere timeout does not overwrite a more specific earlier reason.</summary>
     public PollReachability WithFailure(OutageReason reason) =>

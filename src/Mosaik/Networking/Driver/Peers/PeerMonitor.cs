@@ -67,6 +67,13 @@ internal sealed class PeerMonitor(TimeProvider timeProvider)
         }
     }
 
+    /// <summary>Returns the stream bytes that the peer has acknowledged or sent on its open connections.</summary>
+    public long CountTransferredBytes(PeerId id)
+    {
+        lock (_lock)
+            return _peers.GetValueOrDefault(id)?.Connections.Sum(static connection => ((WatchedConnection)connection).Transport.TransferredBytes) ?? 0;
+    }
+
     private sealed class WatchedConnection(PeerMonitor monitor, PeerStateCore peer, IProbedConnection transport) : PeerStateCore.Connection, IPeerWatch
     {
         public event EventHandler? PortClosed;
