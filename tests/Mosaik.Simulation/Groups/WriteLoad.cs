@@ -46,6 +46,9 @@ internal sealed class WriteLoad(TimeProvider time, int valueLength = 8000)
     /// <summary>The indexes of the nodes that write in turn.</summary>
     public int[] Writers { get; set; } = [0];
 
+    /// <summary>Each node's weak query, if the target is a group.</summary>
+    public List<Func<Task>> LocalQueries { get; } = [];
+
     private double Now => time.GetElapsedTime(_startedAt).TotalSeconds;
 
     public void Open(Network node, WriteTarget target)
@@ -70,6 +73,7 @@ internal sealed class WriteLoad(TimeProvider time, int valueLength = 8000)
                 List<int> applied = [];
                 var group = node.Groups.Join(GroupKey.FromSecret("rows"), () => new Journal(applied));
                 _writers.Add(async (number, token) => await group.ExecuteAsync($"{number} {_padding}", token));
+                LocalQueries.Add(async () => await group.QueryAsync(default));
                 _applied ??= applied;
                 _contains ??= applied.Contains;
                 break;

@@ -36,12 +36,12 @@ public sealed class BatchPaceTests : IDisposable
         Assert.False(queue.HasWork(areCommandsPaused: true));
         queue.Add(new Call(1));
         Assert.Equal(0, wakes);
-        queue.DequeueBatch(taken, 10, areCommandsPaused: true);
+        queue.DequeueBatch(taken, 10, areCommandsPaused: true, now: default);
         Assert.Empty(taken);
         Assert.True(queue.HasWork(areCommandsPaused: false));
         queue.Add(new Call(0));
         Assert.Equal(1, wakes);
-        queue.DequeueBatch(taken, 10, areCommandsPaused: false);
+        queue.DequeueBatch(taken, 10, areCommandsPaused: false, now: default);
         Assert.Equal(2, taken.Count);
     }
 
@@ -52,11 +52,11 @@ public sealed class BatchPaceTests : IDisposable
         var taken = new List<GroupCall>();
         foreach (var commands in new[] { 2, 2, 1 })
             queue.Add(new Call(commands));
-        queue.DequeueBatch(taken, 10, areCommandsPaused: false);
+        queue.DequeueBatch(taken, 10, areCommandsPaused: false, now: default);
         Assert.Equal(2, Assert.Single(taken).CommandCount); // the third call does not overtake the second
         Assert.False(queue.HasWork(areCommandsPaused: false));
-        queue.ReleaseCapacity(2, 0);
-        queue.DequeueBatch(taken, 10, areCommandsPaused: false);
+        queue.ReleaseCapacity(2, 0, now: default);
+        queue.DequeueBatch(taken, 10, areCommandsPaused: false, now: default);
         Assert.Equal(3, taken.Count);
     }
 

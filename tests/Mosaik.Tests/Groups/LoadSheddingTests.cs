@@ -43,6 +43,44 @@ public sealed class LoadSheddingTests : IDisposable
         Assert.True(IsReported);
     });
 
+    [Theory, InlineData("Map", 1.5, "leader"), InlineData("Map", 10, "leader"), InlineData("Map", 10, "follower"), InlineData("Map", 10, "all")]
+    [InlineData("Group", 1.5, "follower"), InlineData("Group", 10, "leader"), InlineData("Group", 10, "follower"), InlineData("Group", 10, "all")]
+    public void The_writes_in_flight_do_not_clog_a_slow_link(string target, double factor, string writers) => _world.Run(async () =>
+    {
+        var (load, _) = await StartAsync(target, WriteLoad.Link with { Bandwidth = 200_000 }, valueLength: 1000);
+        load.Writers = writers switch { "leader" => [_nodes.FindIndex(IsLeader)], "follower" => load.Writers, _ => [0, 1, 2] };
+        var capacity = await load.MeasureCapacityAsync();
+        await load.OfferAsync(0.8 * capacity, seconds: 2, static _ => 1);
+        await load.OfferAsync(factor * capacity, seconds: writers == "all" ? 36 : 26, static _ => 1); // each writer must detect the overload
+        AssertGoodput(load, capacity, seconds: 20);
+        await load.OfferAsync(0.8 * capacity, seconds: 2, static _ => 1);
+        var calls = await load.OfferAsync(0.8 * capacity, seconds: 3, static _ => 1);
+        await DelayAsync(1);
+        Assert.All(calls, static call => Assert.Equal(WriteResult.Succeeded, call.Result));
+        Assert.Null(load.FindViolation());
+    });
+
+    [Fact]
+    public void A_local_query_does_not_wait_for_the_commit_window() => _world.Run(async () =>
+    {
+        var (load, capacity) = await StartAsync("Group", WriteLoad.Link with { Bandwidth = 200_000 }, valueLength: 1000);
+        await load.OfferAsync(0.8 * capacity, seconds: 1, static _ => 60);
+        await load.OfferAsync(10 * capacity, seconds: 1, static _ => 60);
+        var query = load.LocalQueries[load.Writers[0]]();
+        await DelayAsync(0.01);
+        Assert.True(query.IsCompletedSuccessfully);
+    });
+
+    [Fact]
+    public void A_link_that_becomes_long_keeps_its_throughput() => _world.Run(async () =>
+    {
+        var (load, capacity) = await StartAsync("Map");
+        await load.OfferAsync(0.8 * capacity, seconds: 2, static _ => 30);
+        _world.Links.Default = WriteLoad.Link with { MinLatency = TimeSpan.FromMilliseconds(120), MaxLatency = TimeSpan.FromMilliseconds(120) };
+        await load.OfferAsync(0.8 * capacity, seconds: 8, static _ => 30);
+        Assert.InRange(load.GetGoodput(seconds: 8), 0.72 * capacity, capacity);
+    });
+
     [Theory, MemberData(nameof(Targets))]
     public void Nodes_that_overload_a_group_together_keep_its_useful_rate(string target) => _world.Run(async () =>
     {

@@ -9,7 +9,8 @@ namespace Mosaik.Groups.Driver.Calls;
 /// </summary>
 /// <remarks>
 /// Any thread may add calls. Only the group's loop dequeues and completes them. The loop can also pause commands, for example during a
-/// leadership transfer. A call without commands, such as a query, waits only for the calls ahead of it.
+/// leadership transfer. A call without commands, such as a query, waits only for the calls ahead of it. A local query does not
+/// wait for the <see cref="CommitWindow"/>.
 /// </remarks>
 internal sealed class CallQueue(int maxCommands, Action wakeLoop)
 {
@@ -36,7 +37,9 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
     private readonly Lock _lock = new();
     private readonly LoadShedder _shedder = new();
     private readonly Queue<GroupCall> _calls = new();
+    private Queue<GroupCall>? _localQueries; // those that overtake the commands behind a limited window
     private Func<OfflineOutcome?, Exception>? _createClosedError;
+    private CommitWindow? _window; // null until a sheddable call is submitted
     private long _inFlightCommands;
     private long _inFlightBytes;
     private long _waitingCommands;
@@ -64,7 +67,7 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
         lock (_lock)
         {
             _areCommandsPaused = areCommandsPaused;
-            return _calls.TryPeek(out var next) && CanDequeue(next);
+            return _localQueries is { Count: > 0 } || (_calls.TryPeek(out var next) && CanDequeue(next));
         }
     }
 
@@ -89,7 +92,7 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
         get
         {
             lock (_lock)
-                return _calls.Count == 0;
+                return _calls.Count == 0 && _localQueries is not { Count: > 0 };
         }
     }
 
@@ -127,7 +130,11 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
         {
             closedError = _createClosedError?.Invoke(GetUnsubmittedOutcome(call));
             shouldWake = CanDequeue(call);
-            if (closedError is null)
+            if (closedError is null && call is LocalQueryCall && _window is { IsLimited: true })
+            {
+                (_localQueries ??= new()).Enqueue(call);
+            }
+            else if (closedError is null)
             {
                 _calls.Enqueue(call);
                 _waitingCommands += call.CommandCount;
@@ -141,11 +148,14 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
             wakeLoop();
     }
 
-    public void DequeueBatch(List<GroupCall> batch, int maxCalls, bool areCommandsPaused)
+    public void DequeueBatch(List<GroupCall> batch, int maxCalls, bool areCommandsPaused, TimeSpan now)
     {
         lock (_lock)
         {
+            var hasSheddableCall = false;
             _areCommandsPaused = areCommandsPaused;
+            while (batch.Count < maxCalls && _localQueries?.TryDequeue(out var query) == true)
+                batch.Add(query);
             while (batch.Count < maxCalls && _calls.TryPeek(out var call) && CanDequeue(call))
             {
                 _calls.Dequeue();
@@ -156,20 +166,31 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
                 batch.Add(call);
                 _inFlightCommands += call.CommandCount;
                 _inFlightBytes += call.CommandBytes;
+                hasSheddableCall |= IsSheddable(call);
             }
 
+            if (hasSheddableCall)
+                (_window ??= new CommitWindow()).OnSubmitted(_inFlightBytes, now);
             _hasBacklog = _calls.TryPeek(out var next) && (_hasBacklog || !HasCapacity(next));
         }
     }
 
     /// <summary>Releases the capacity of commands that are no longer in flight.</summary>
-    public void ReleaseCapacity(long commandCount, long bytes)
+    public void ReleaseCapacity(long commandCount, long bytes, TimeSpan now)
     {
         lock (_lock)
         {
             _inFlightCommands -= commandCount;
             _inFlightBytes -= bytes;
+            _window?.OnCompleted(bytes, now);
         }
+    }
+
+    /// <summary>Discards the measured latencies and their limit, which say nothing about the next leader.</summary>
+    public void ResetWindow()
+    {
+        lock (_lock)
+            _window = null;
     }
 
     /// <summary>Rejects new calls. The calls that are already queued are still processed.</summary>
@@ -191,8 +212,9 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
         lock (_lock)
         {
             _createClosedError ??= createError;
-            queuedCalls = [.. _calls];
+            queuedCalls = [.. _calls, .. _localQueries ?? []];
             _calls.Clear();
+            _localQueries = null;
             (_waitingCommands, _waitingBytes) = (0, 0);
         }
 
@@ -202,9 +224,14 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
 
     private static OfflineOutcome? GetUnsubmittedOutcome(GroupCall call) => call.CommandCount > 0 ? OfflineOutcome.NotSubmitted : null;
 
+    private static bool IsSheddable(GroupCall call) => call is CommandCall { Result.IsSheddable: true };
+
     private bool CanDequeue(GroupCall call) => call.CommandCount == 0 || (!_areCommandsPaused && HasCapacity(call));
 
     // A call that exceeds the limits by itself is admitted when no other commands are in flight.
     private bool HasCapacity(GroupCall call) => _inFlightCommands == 0 || IgnoresLimits
-        || (_inFlightCommands + call.CommandCount <= maxCommands && _inFlightBytes + call.CommandBytes <= Volatile.Read(ref _maxBytes));
+        || (_inFlightCommands + call.CommandCount <= maxCommands && _inFlightBytes + call.CommandBytes <= Volatile.Read(ref _maxBytes) && FitsWindow(call));
+
+    // A caller that cannot give up loses nothing if its write waits in flight.
+    private bool FitsWindow(GroupCall call) => _window is null || _inFlightBytes < _window.LimitBytes || !IsSheddable(call);
 }

@@ -71,15 +71,18 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         if (CanResubmitRedirected)
             ResubmitRedirected(effects);
         _retrier.TimeoutsStartAt = context.TimeoutsStartAt;
-        _retrier.Advance(context.Now, effects);
+        var now = context.Now;
+        _retrier.Advance(now, effects);
         Queue.IgnoresLimits = _retrier.WaitsIndefinitely; // a call without a timeout may never free its capacity, and must not block others
-        Queue.DequeueBatch(_dequeuedCalls, MaxCallsPerStep, areCommandsPaused);
+        if (!_core.IsOnline)
+            Queue.ResetWindow();
+        Queue.DequeueBatch(_dequeuedCalls, MaxCallsPerStep, areCommandsPaused, now);
         foreach (var call in _dequeuedCalls)
         {
             if (call.TryConvert(context.FormatSwitch))
                 call.Start(driver);
             else
-                Queue.ReleaseCapacity(call.CommandCount, call.CommandBytes);
+                Queue.ReleaseCapacity(call.CommandCount, call.CommandBytes, now);
         }
 
         _dequeuedCalls.Clear();
@@ -183,7 +186,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         commands += completedFeeds.Commands;
         bytes += completedFeeds.Bytes;
         if (commands > 0)
-            Queue.ReleaseCapacity(commands, bytes);
+            Queue.ReleaseCapacity(commands, bytes, context.Now);
         foreach (var completion in effects.QueryCompletions)
             CompleteQuery(completion, effects.Status);
 
