@@ -48,6 +48,8 @@ public sealed class SimulatedWorld : IDisposable
 
     internal long Steps => _scheduler.Steps;
 
+    internal long SentBytes => _transportNetwork.SentBytes;
+
     /// <summary>Runs a test in the simulation until the test completes.</summary>
     /// <param name="test">The test.</param>
     /// <param name="limit">The maximum virtual time that the test may take. Null means one hour.</param>

@@ -49,7 +49,7 @@ public sealed class Caller<TRequest, TResponse>
         var mayHaveRun = true;
         try
         {
-            var body = _codecs.Request.Encode(request, _codecs.Signature.MaxMessageBytes);
+            var body = _codecs.Request.Encode(request, _codecs.Signature.MaxMessageBytes, _driver.SendsBinary);
             var reply = await _driver.CallAsync(body, _options, cancellationToken).ConfigureAwait(false);
             var response = Decode(reply);
             Tracing.StopSpan(span);
@@ -82,7 +82,7 @@ public sealed class Caller<TRequest, TResponse>
 
         var codecs = reply.IsFromRust && _codecs.Find(DatumFormat.Postcard.Name) is { } postcard ? postcard : _codecs;
         var problem = "The reply is a typed error, and the caller's definition lacks that error type.";
-        if (reply.Status == ReplyStatus.Response && codecs.Response.TryDecode(reply.Body, out var response, out problem))
+        if (reply.Status == ReplyStatus.Response && codecs.Response.TryDecode(reply.Body, out var response, out problem, allowsBinary: !reply.IsFromRust))
             return response;
         throw (reply.Status == ReplyStatus.Error ? codecs.Error?.Decode(reply.Body) : null)
             ?? new FunctionException($"The call of '{_driver.Name}' has run, but its reply cannot be decoded. {problem}", CallOutcome.Failed);

@@ -195,7 +195,7 @@ public sealed class BackpressureTests : IDisposable
     [Fact]
     public void Hints_are_found_behind_any_bytes_and_never_make_criteria_too_long()
     {
-        var hints = new ConsumerHints(IsObserver: true, NormalizesKeys: true, SchemaHash: 7, Sharing.KeyTests.LayoutOf<Guid>()) { DropsOldest = true };
+        var hints = new ConsumerHints(IsObserver: true, NormalizesKeys: true, SchemaHash: 7, Sharing.KeyTests.LayoutOf<Guid>()) { DropsOldest = true, BinaryHash = ulong.MaxValue };
         var extended = hints.AppendTo([1, 2, 3]);
         ReadOnlySpan<byte> rest = extended;
         Assert.Equal(hints, ConsumerHints.TakeFrom(ref rest));

@@ -98,6 +98,7 @@ internal sealed partial class CallerDriver
         var next = TimeSpan.MaxValue;
         foreach (var route in Routes)
             next = TimeMath.Min(next, Update(route, handlers[route.Peer], now));
+        ChooseForm();
         _core.IsWarmingUp = now - _activatedAt < FunctionsContext.TickInterval && _core.Routes.Exists(static route => route.IsNew);
         foreach (var call in _calls.FindAll(call => call.Deadline <= now))
             Expire(call, now);

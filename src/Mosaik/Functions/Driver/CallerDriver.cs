@@ -42,7 +42,9 @@ internal sealed partial class CallerDriver(FunctionClient client, CallerKey key,
         bool isAlone;
         lock (client.Lock)
         {
-            call = new OutgoingCall(client.Activate(this), request, !options.HasTimeout && MayHitBreakpoint ? TimeSpan.FromMinutes(30) : options.Timeout);
+            var active = client.Activate(this);
+            SendsBinary = active.SendsBinary;
+            call = new OutgoingCall(active, ConvertIfNeeded(request), !options.HasTimeout && MayHitBreakpoint ? TimeSpan.FromMinutes(30) : options.Timeout);
             session = call.Caller.Add(call, options.MaxWaitingCalls);
             isAlone = session is { IsAlone: true };
         }

@@ -13,6 +13,9 @@ internal class FunctionCodecs
 {
     public required FunctionSignature Signature { get; init; }
 
+    /// <summary>Converts a binary request for a handler that needs JSON. Null if requests have no binary form.</summary>
+    public virtual BinaryCodec? RequestConverter => null;
+
     /// <summary>Returns the codecs for a peer's format, or null if the function does not support that format.</summary>
     public virtual FunctionCodecs? Find(string format) => format == Signature.Format ? this : null;
 
@@ -28,10 +31,13 @@ internal sealed class FunctionCodecs<TRequest, TResponse> : FunctionCodecs
     public FunctionCodecs(FunctionDefinition<TRequest, TResponse> function, DatumFormat defaultFormat)
     {
         var format = function.Format ?? defaultFormat;
-        Request = new BodyCodec<TRequest>(format);
-        Response = new BodyCodec<TResponse>(format, isResult: true);
+        Request = new BodyCodec<TRequest>(format, function.MaxMessageBytes);
+        Response = new BodyCodec<TResponse>(format, function.MaxMessageBytes, isResult: true);
         Error = function.CreateErrorCodec(format);
-        Signature = new FunctionSignature(format.Name, function.Idempotent, function.MaxMessageBytes, Request.Layout, Response.Layout, Error?.Layout);
+        Signature = new FunctionSignature(format.Name, function.Idempotent, function.MaxMessageBytes, Request.Layout, Response.Layout, Error?.Layout)
+        {
+            BinaryHash = (Request.Binary?.Hash ?? 0) ^ ((Response.Binary?.Hash ?? 0) << 1), // the shift keeps equal hashes from canceling out
+        };
         _postcard = new(() => TryAdopt(function, DatumFormat.Postcard));
         _json = new(() => TryAdopt(function, JsonFormat.Adopted));
     }
@@ -41,6 +47,8 @@ internal sealed class FunctionCodecs<TRequest, TResponse> : FunctionCodecs
     public BodyCodec<TResponse> Response { get; }
 
     public ErrorCodec? Error { get; }
+
+    public override BinaryCodec? RequestConverter => Request.Binary;
 
     public override FunctionCodecs<TRequest, TResponse>? Find(string format) =>
         format == Signature.Format || format == FunctionSignature.AnyFormat ? this
@@ -84,20 +92,33 @@ internal sealed record ErrorCodec(Layout? Layout, Func<FunctionException, int, b
 }
 
 /// <summary>Encodes one message type. The empty tuple has no bytes in any format, and a type that encodes itself ignores the built-in formats.</summary>
-internal sealed class BodyCodec<T>(DatumFormat format, bool isResult = false)
+internal sealed class BodyCodec<T>
 {
     [ThreadStatic]
     private static FrameWriter? Scratch;
 
-    private readonly bool _isJson = format is JsonFormat;
-    private readonly MessageCodec<T>? _codec = typeof(T) == typeof(ValueTuple)
-        ? null
-        : new(format.IsPostcard || (format is JsonFormat && typeof(T).IsAssignableTo(typeof(IDatum<T>))) ? null
-            : isResult ? DatumCodec.ForResults(format.GetMessageCodec<T>()) : format.GetMessageCodec<T>());
+    private readonly bool _isJson;
+    private readonly MessageCodec<T>? _codec, _binary;
+
+    /// <param name="format">The format.</param>
+    /// <param name="maxBinaryBytes">The size limit of the messages, or null if they never use their binary form.</param>
+    /// <param name="isResult">Whether the messages may have the losses of results.</param>
+    public BodyCodec(DatumFormat format, int? maxBinaryBytes = null, bool isResult = false)
+    {
+        _isJson = format is JsonFormat;
+        _codec = typeof(T) == typeof(ValueTuple)
+            ? null
+            : new(format.IsPostcard || (_isJson && typeof(T).IsAssignableTo(typeof(IDatum<T>))) ? null
+                : isResult ? DatumCodec.ForResults(format.GetMessageCodec<T>()) : format.GetMessageCodec<T>());
+        Binary = _isJson && maxBinaryBytes is { } maxBytes ? BinaryCodec<T>.TryCreate(_codec?.Inner, maxBytes) : null;
+        _binary = Binary is null ? null : new(Binary);
+    }
+
+    public BinaryCodec<T>? Binary { get; }
 
     public Layout? Layout => _isJson && _codec?.Inner is JsonDatumCodec<T> json ? json.MessageLayout : _codec?.Layout;
 
-    public byte[] Encode(T value, int maxBytes)
+    public byte[] Encode(T value, int maxBytes, bool allowsBinary = false)
     {
         var writer = Scratch ?? new FrameWriter();
         Scratch = null; // a converter may encode another message
@@ -105,7 +126,7 @@ internal sealed class BodyCodec<T>(DatumFormat format, bool isResult = false)
         long size;
         try
         {
-            _codec?.Encode(value, writer);
+            GetCodec(allowsBinary)?.Encode(value, writer);
             size = writer.WrittenMemory.Length;
             if (size <= maxBytes)
                 return writer.WrittenMemory.ToArray();
@@ -127,13 +148,15 @@ internal sealed class BodyCodec<T>(DatumFormat format, bool isResult = false)
         throw new DatumTooLargeException((int)Math.Min(size, int.MaxValue), maxBytes, "MaxMessageBytes", "at least ");
     }
 
-    public bool TryDecode(byte[] body, [MaybeNullWhen(false)] out T value, out string problem)
+    public bool TryDecode(byte[] body, [MaybeNullWhen(false)] out T value, out string problem, bool allowsBinary = false)
     {
         value = default!; // the empty tuple
         problem = "";
-        if (_codec is null || _codec.TryDecode(body, out value, out var error))
+        if (GetCodec(allowsBinary) is not { } codec || codec.TryDecode(body, out value, out var error))
             return true;
         problem = error.Reason;
         return false;
     }
+
+    private MessageCodec<T>? GetCodec(bool allowsBinary) => allowsBinary ? _binary ?? _codec : _codec;
 }

@@ -25,11 +25,11 @@ internal sealed class HandlerDriver<TRequest, TResponse>(
         try
         {
             call.Cancellation.Token.ThrowIfCancellationRequested();
-            if (codecs.Request.TryDecode(call.Request, out var request, out var problem))
+            if (codecs.Request.TryDecode(call.Request, out var request, out var problem, call.SharesBinaryForm))
             {
                 var response = await handler(request, new CallContext(call)).ConfigureAwait(false);
                 hasReturned = true;
-                reply = new CallReply(ReplyStatus.Response, codecs.Response.Encode(response, call.MaxReplyBytes));
+                reply = new CallReply(ReplyStatus.Response, codecs.Response.Encode(response, call.MaxReplyBytes, call.SharesBinaryForm));
             }
             else
             {

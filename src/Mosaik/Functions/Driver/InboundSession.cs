@@ -166,7 +166,7 @@ internal sealed class InboundSession(FunctionServer server, PeerId peer) : Funct
         }
 
         var maxReplyBytes = Math.Min(signature.MaxMessageBytes, codecs.Signature.MaxMessageBytes);
-        return Bind(new CallerBinding(this, id, handler, codecs, maxReplyBytes) { Authorization = authorization });
+        return Bind(new CallerBinding(this, id, handler, codecs, maxReplyBytes) { Authorization = authorization, SharesBinaryForm = codecs.Signature.SharesBinaryForm(signature) });
     }
 
     private bool Bind(CallerBinding binding)
@@ -213,6 +213,7 @@ internal sealed class InboundSession(FunctionServer server, PeerId peer) : Funct
             Codecs = binding.Codecs,
             Request = body.ToArray(),
             MaxReplyBytes = binding.MaxReplyBytes,
+            SharesBinaryForm = binding.SharesBinaryForm,
             StartedAt = now,
             Deadline = now + timeout,
             Trace = ActivityContext.TryParse(traceParent, traceState.Length == 0 ? null : traceState, isRemote: true, out var trace) ? trace : default,
@@ -306,6 +307,8 @@ internal sealed class CallerBinding(InboundSession session, ulong id, HandlerDri
     public FunctionCodecs Codecs => codecs;
 
     public int MaxReplyBytes => maxReplyBytes;
+
+    public bool SharesBinaryForm { get; init; }
 
     public LinkAuthorizer.LinkAuthorization Authorization { get; set; }
 }

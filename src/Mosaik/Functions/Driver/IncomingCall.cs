@@ -23,6 +23,9 @@ internal sealed class IncomingCall(HandlerDriver handler, CancellationToken lead
 
     public required int MaxReplyBytes { get; init; }
 
+    /// <summary>Whether the request and the response may have their binary form.</summary>
+    public bool SharesBinaryForm { get; init; }
+
     public required TimeSpan StartedAt { get; init; }
 
     public TimeSpan? Deadline { get; init; }

@@ -48,6 +48,12 @@ internal sealed class CallQueue
         return true;
     }
 
+    public void ReplaceRequest(RoutedCall call, byte[] request)
+    {
+        _bytes += call.QueueNode is null ? 0 : request.Length - call.Request.Length;
+        call.Request = request;
+    }
+
     public void Remove(RoutedCall call)
     {
         _calls.Remove(call.QueueNode!); // the call is waiting

@@ -13,13 +13,19 @@ internal sealed record FunctionSignature(string Format, bool IsIdempotent, int M
     private const int MaxFormatLength = 32;
     private const ulong IdempotentFlag = 1;
 
+    /// <summary>Identifies the binary forms of the request and the response, or is 0 if neither has one.</summary>
+    public ulong BinaryHash { get; init; }
+
     public static FunctionSignature Read(ref PostcardReader reader) => new(
         SettingText.Visible(reader.ReadString(MaxFormatLength)),
         (reader.ReadUInt64() & IdempotentFlag) != 0,
         (int)Math.Min(reader.ReadUInt64(), FunctionWire.MaxMessageBytes),
         Layout.Decode(reader.ReadBytes(LayoutCodec.MaxBytes)),
         Layout.Decode(reader.ReadBytes(LayoutCodec.MaxBytes)),
-        Layout.Decode(reader.ReadBytes(LayoutCodec.MaxBytes)));
+        Layout.Decode(reader.ReadBytes(LayoutCodec.MaxBytes)))
+    {
+        BinaryHash = reader.IsAtEnd ? 0 : reader.ReadUInt64(),
+    };
 
     public void Write(ref PostcardWriter writer)
     {
@@ -28,7 +34,11 @@ internal sealed record FunctionSignature(string Format, bool IsIdempotent, int M
         writer.WriteCount(MaxMessageBytes);
         foreach (var layout in (ReadOnlySpan<Layout?>)[Request, Response, Error])
             writer.WriteBytes(layout is { Encoded.Length: <= LayoutCodec.MaxBytes } ? layout.Encoded.Span : []);
+        writer.WriteUInt64(BinaryHash);
     }
+
+    /// <summary>Whether both sides read each other's binary messages.</summary>
+    public bool SharesBinaryForm(FunctionSignature other) => BinaryHash != 0 && BinaryHash == other.BinaryHash;
 
     /// <summary>Checks that this handler can read the caller's requests, and that the caller can read this handler's replies.</summary>
     public string? FindConflict(FunctionSignature caller) =>

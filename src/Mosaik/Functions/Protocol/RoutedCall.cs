@@ -3,7 +3,7 @@ namespace Mosaik.Functions.Protocol;
 /// <summary>The history of a call's attempts, which only <see cref="RoutingCore"/> changes.</summary>
 internal class RoutedCall(byte[] request, bool isIdempotent, TimeSpan startedAt, TimeSpan timeout)
 {
-    public byte[] Request => request;
+    public byte[] Request { get; set; } = request;
 
     public TimeSpan StartedAt => startedAt;
 

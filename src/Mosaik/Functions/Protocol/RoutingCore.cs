@@ -37,6 +37,9 @@ internal sealed class RoutingCore
     public bool TryAdd(RoutedCall call, int maxWaitingCalls) =>
         (_queue.Oldest is null && TryAssign(call, RouteRank.Slow, call.StartedAt)) || _queue.TryAdd(call, maxWaitingCalls);
 
+    /// <summary>Gives a pending call its request in another format.</summary>
+    public void ReplaceRequest(RoutedCall call, byte[] request) => _queue.ReplaceRequest(call, request);
+
     /// <summary>
     /// Returns the next waiting call that has been assigned a route. A call without a route must fail: it has too little time left
     /// (<paramref name="isShed"/>), or every handler is unsuitable.

@@ -23,7 +23,7 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
     /// <summary>The format of a reader or consumer that has adopted JSON from its writers, whose serializer options it does not know.</summary>
     public static JsonFormat Adopted { get; } = new(Default.Options) { IsAdopted = true };
 
-    private JsonSerializerOptions Options => options;
+    public JsonSerializerOptions Options => options;
 
     private bool IsAdopted { get; init; }
 

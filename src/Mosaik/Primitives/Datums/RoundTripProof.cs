@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Encodings.Web;
@@ -61,10 +62,8 @@ internal sealed class RoundTripProof
     public bool Covers<T>(T value, ReadOnlySpan<byte> json) =>
         json.IndexOf(@"\uFFFD"u8) < 0 && json.IndexOf("\uFFFD"u8) < 0 && (ReferenceEquals(_requirement, Unconditional) || Holds(_requirement, value));
 
-    private static bool Holds(Requirement requirement, object? value) => value is null || requirement(value);
-
     // Native AOT cannot list the fields of a type.
-    private static bool HasPlainOptions(JsonSerializerOptions options) => RuntimeFeature.IsDynamicCodeSupported && VerbatimMembers.HasStandardContracts(options)
+    public static bool HasPlainOptions(JsonSerializerOptions options) => RuntimeFeature.IsDynamicCodeSupported && VerbatimMembers.HasStandardContracts(options)
 #pragma warning disable SYSLIB0020 // the serializer still obeys this obsolete option
         && !options.IgnoreNullValues
 #pragma warning restore SYSLIB0020
@@ -76,13 +75,44 @@ internal sealed class RoundTripProof
             MaxDepth: 0 or > 2 * MaxDepth, ReferenceHandler: null, RespectNullableAnnotations: false,
         };
 
+    /// <summary>Whether a contract has no subclasses, callbacks or special handling.</summary>
+    public static bool IsPlain([NotNullWhen(true)] JsonTypeInfo? contract) =>
+        contract is { PolymorphismOptions: null, OnSerializing: null, OnSerialized: null, OnDeserializing: null, OnDeserialized: null }
+        && IsPlain(contract.NumberHandling, contract.PreferredPropertyObjectCreationHandling);
+
+    public static bool IsList(Type type) => type.IsSZArray || (type.IsGenericType && Lists.Contains(type.GetGenericTypeDefinition()));
+
+    /// <summary>The properties that the serializer writes or reads.</summary>
+    public static IEnumerable<JsonPropertyInfo> GetProperties(JsonTypeInfo contract) =>
+        contract.Properties.Where(static property => property is not { Get: null, Set: null, AssociatedParameter: null });
+
+    /// <summary>Whether an object loses no data if the values of its properties lose none.</summary>
+    public static bool HasOnlyVerbatimData(JsonTypeInfo contract)
+    {
+        var remainingFields = MemberStorage.GetMembers(contract.Type).OfType<FieldInfo>().Select(static field => (field.DeclaringType, field.Name)).ToHashSet();
+        foreach (var property in GetProperties(contract))
+        {
+            if (property is not { Get: not null, ShouldSerialize: null, IsExtensionData: false, CustomConverter: null } || property.GetIgnoreCondition() is not null
+                || !IsPlain(property.NumberHandling, property.ObjectCreationHandling))
+                return false;
+            if (!contract.IsDeserialized(property))
+                continue; // a computed property has no data, and any other property leaves its field in remainingFields
+            if (!VerbatimMembers.IsVerbatim(contract, property) || MemberStorage.FindBackingField(property.AttributeProvider as MemberInfo) is not { } field)
+                return false;
+            remainingFields.Remove((field.DeclaringType, field.Name));
+        }
+
+        return remainingFields.Count == 0 && !contract.Type.IsExplicitLayout && CanConstruct(contract);
+    }
+
+    private static bool Holds(Requirement requirement, object? value) => value is null || requirement(value);
+
     private static bool IsPlain(JsonNumberHandling? numbers, JsonObjectCreationHandling? creation) =>
         (numbers is null or JsonNumberHandling.Strict or JsonNumberHandling.AllowReadingFromString) && creation != JsonObjectCreationHandling.Populate;
 
     private static Requirement? Prove(JsonTypeInfo? contract, int depth)
     {
-        if (depth > MaxDepth || contract is not { PolymorphismOptions: null, OnSerializing: null, OnSerialized: null, OnDeserializing: null, OnDeserialized: null }
-            || !IsPlain(contract.NumberHandling, contract.PreferredPropertyObjectCreationHandling))
+        if (depth > MaxDepth || !IsPlain(contract))
             return null;
         if (contract.HasCustomConverter())
             return contract.Converter.GetType().DeclaringType == typeof(LenientEnumConverterFactory) ? Unconditional : null;
@@ -107,8 +137,7 @@ internal sealed class RoundTripProof
 
     private static Requirement? ProveList(JsonTypeInfo contract, int depth)
     {
-        var isList = contract.Type.IsSZArray || (contract.Type.IsGenericType && Lists.Contains(contract.Type.GetGenericTypeDefinition()));
-        if (!isList || Prove(contract.GetElementContract(), depth + 1) is not { } element)
+        if (!IsList(contract.Type) || Prove(contract.GetElementContract(), depth + 1) is not { } element)
             return null;
         return value =>
         {
@@ -126,25 +155,18 @@ internal sealed class RoundTripProof
 
     private static Requirement? ProveObject(JsonTypeInfo contract, int depth)
     {
+        if (!HasOnlyVerbatimData(contract))
+            return null;
         var type = contract.Type;
-        var remainingFields = MemberStorage.GetMembers(type).OfType<FieldInfo>().Select(static field => (field.DeclaringType, field.Name)).ToHashSet();
         List<(Func<object, object?> Get, Requirement Requirement)> members = [];
-        foreach (var property in contract.Properties.Where(static property => property is not { Get: null, Set: null, AssociatedParameter: null }))
+        foreach (var property in GetProperties(contract))
         {
-            if (property is not { Get: { } getter, ShouldSerialize: null, IsExtensionData: false } || property.GetIgnoreCondition() is not null
-                || !IsPlain(property.NumberHandling, property.ObjectCreationHandling) || Prove(property.GetValueContract(), depth + 1) is not { } requirement)
+            if (property.Get is not { } getter || Prove(property.GetValueContract(), depth + 1) is not { } requirement)
                 return null;
-            if (!contract.IsDeserialized(property))
-                continue; // a computed property has no data, and any other property leaves its field in remainingFields
-            if (!VerbatimMembers.IsVerbatim(contract, property) || MemberStorage.FindBackingField(property.AttributeProvider as MemberInfo) is not { } field)
-                return null;
-            remainingFields.Remove((field.DeclaringType, field.Name));
-            if (!ReferenceEquals(requirement, Unconditional))
+            if (contract.IsDeserialized(property) && !ReferenceEquals(requirement, Unconditional))
                 members.Add((getter, requirement));
         }
 
-        if (remainingFields.Count > 0 || type.IsExplicitLayout || !CanConstruct(contract))
-            return null;
         return type.IsSealed && members.Count == 0 ? Unconditional : value =>
         {
             if (value.GetType() != type)

@@ -48,6 +48,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         Codec = StreamContext.GetCodecOrDefault(options.Codec);
         Matcher = CreateMatcher(options.Criteria);
         MaxMessageBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
+        BinaryCodec = BinaryCodec<T>.TryCreate(Codec, MaxMessageBytes);
         Queue = new Mailbox<Delivery<T>>(options.QueueSize, context.Scheduler)
         {
             CreateCanceledReadError = token => WaitReasons.CreateCanceled(WaitReason, token),
@@ -85,6 +86,9 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     public ConsumerOptions<T> Options { get; }
 
     public IDatumCodec<T> Codec { get; }
+
+    /// <summary>Reads both the JSON of <see cref="Codec"/> and its binary form. Null if there is no such form.</summary>
+    public BinaryCodec<T>? BinaryCodec { get; }
 
     /// <summary>The message type that spans and the status show.</summary>
     public Type DisplayedType => Options.ReceiveHooks?.MessageType ?? typeof(T);

@@ -312,7 +312,7 @@ internal sealed partial class IncomingSubscription<T>
         _ when failure is not null => $"the codec failed with {failure.GetType().Name}: {failure.Message}",
         PostcardDatumCodec<T> postcard =>
             $"{postcard.DescribeFailure(payload)} The producer and the consumer probably have incompatible versions of the type.",
-        JsonDatumCodec<T> json when json.Decode(payload, out _) is { } error => error.Message,
+        JsonDatumCodec<T> json when !BinaryCodec.IsBinary(payload) && json.Decode(payload, out _) is { } error => error.Message,
         _ => $"{_consumer.Codec.GetType().GetDisplayName()} could not decode it.",
     };
 

@@ -372,9 +372,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private byte[] PrepareHandshake()
     {
         _requestedStreamId = _consumer.GetRequestedStreamId(Volatile.Read(ref _producerEntry));
+        var binaryHash = _context.Options.EmulatesRust || _consumer.FindAdoptedCodec(_requestedStreamId) is not null ? 0 : _consumer.BinaryCodec?.Hash ?? 0;
         if (_consumer.Options.Member is { } member)
         {
-            _sentHints = _consumer.MemberHints;
+            _sentHints = _consumer.MemberHints with { BinaryHash = binaryHash };
             return new StreamHandshake(SharingRequest.GetHandshakeId(_context.NetworkId), _requestedStreamId).Encode(_sentHints.AppendTo(member.Request.Encode()));
         }
 
@@ -382,7 +383,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         var dropsOldest = _consumer.Options.QueueFullMode == QueueFullMode.DropOldest;
         _sentHints = _context.Options.EmulatesRust
             ? default
-            : new(_consumer.Options.IsObserver || dropsOldest, NormalizesKeys: false, StreamLayout.GetHash(schema), KeyLayout: null) { DropsOldest = dropsOldest };
+            : new(_consumer.Options.IsObserver || dropsOldest, NormalizesKeys: false, StreamLayout.GetHash(schema), KeyLayout: null) { DropsOldest = dropsOldest, BinaryHash = binaryHash };
 
         // A Broadcast sends AddressingMarker instead of a filter, which lets the producer omit messages that are addressed to other nodes.
         // In simulations, EmulatesRust disables such .NET extensions.
@@ -440,7 +441,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     /// </summary>
     private bool CheckLayoutCompatibility(ReadOnlySpan<byte> layoutBlock)
     {
-        var codec = _codec = _consumer.FindAdoptedCodec(_requestedStreamId) ?? _defaultCodec;
+        var codec = _consumer.FindAdoptedCodec(_requestedStreamId) ?? _defaultCodec;
+        _codec = _sentHints.BinaryHash != 0 && _consumer.BinaryCodec is { } binary ? binary : codec;
         if (StreamLayout.Decode(layoutBlock) is not { } producerLayout)
             return true;
         if (MessageLayouts.FindConflict(MessageLayouts.Of(codec), producerLayout) is not { } conflict)

@@ -1,3 +1,5 @@
+using System.Buffers;
+using System.Buffers.Binary;
 using Mosaik.Networking.Frames;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -37,5 +39,26 @@ internal static class MessageFrameEncoder
             if (!isEncoded)
                 frame.Release();
         }
+    }
+
+    /// <summary>Converts the binary messages among length-prefixed frames to JSON. The frames are not copied if none is binary.</summary>
+    public static ReadOnlyMemory<byte> ConvertFrames(this BinaryCodec converter, ReadOnlyMemory<byte> frames)
+    {
+        ArrayBufferWriter<byte>? output = null;
+        for (var rest = frames.Span; !rest.IsEmpty;)
+        {
+            var payload = rest.Slice(SharedFrame.HeaderLength, BinaryPrimitives.ReadInt32BigEndian(rest));
+            if (output is null && BinaryCodec.IsBinary(payload))
+                (output = new()).Write(frames.Span[..^rest.Length]);
+            rest = rest[(SharedFrame.HeaderLength + payload.Length)..];
+            if (output is null)
+                continue;
+            var json = converter.ToJson(payload);
+            BinaryPrimitives.WriteInt32BigEndian(output.GetSpan(SharedFrame.HeaderLength), json.Length);
+            output.Advance(SharedFrame.HeaderLength);
+            output.Write(json);
+        }
+
+        return output?.WrittenMemory ?? frames;
     }
 }

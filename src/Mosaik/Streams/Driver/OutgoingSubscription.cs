@@ -38,7 +38,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private volatile bool _hasInlineWrite;
 
     private IFramedConnection? _protocolHooks; // lets a protocol on top of the stream, such as a broadcast, exchange its own messages
-    private int _preambleBytes; // sent before the backlog: the handshake response and the first messages of the protocol hooks
+    private long _extraBytes; // sent beside the backlog: the handshake response, the first messages of the protocol hooks, and the growth of converted messages
     private int _isClosing;
     private volatile bool _awaitsConfirmation; // that the consumer can read the producer's type
     private volatile bool _isDraining;
@@ -61,12 +61,16 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         Flushes = new FlushWaiters(context.Scheduler);
         _channel = context.CreateChannel(producer.StreamId, producer: context.LocalId, consumer: link.RemoteId, peer, criteria);
         (_hints, _start) = (hints, start);
+        JsonConverter = producer.FindJsonConverter(hints);
         Backlog = fanOut.Add(this, filterIndex, hints.IsObserver, hints.IsObserver && hints.DropsOldest);
     }
 
     public PeerId ConsumerId => _channel.ConsumerId;
 
     public bool IsObserver => _hints.IsObserver;
+
+    /// <summary>Converts the binary messages, if the consumer cannot read them.</summary>
+    public BinaryCodec? JsonConverter { get; }
 
     /// <summary>The messages waiting to be written.</summary>
     public Backlog Backlog { get; }
@@ -84,7 +88,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         && _link.Connection.CloseInfo?.RemoteCode is null; // the consumer did not close the connection
 
     /// <summary>The backlog bytes that the consumer has acknowledged. If the transport cannot tell, all bytes count as acknowledged.</summary>
-    public long AcknowledgedBytes => _link.Sender.State.Stream.AcknowledgedBytes is { } total ? total - _preambleBytes : long.MaxValue;
+    public long AcknowledgedBytes => _link.Sender.State.Stream.AcknowledgedBytes is { } total ? total - Volatile.Read(ref _extraBytes) : long.MaxValue;
 
     private bool IsClosing => Volatile.Read(ref _isClosing) != 0;
 
@@ -215,11 +219,11 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         await _producer.WaitForOtherConsumersAsync(ConsumerId).ConfigureAwait(false);
         var handshakeResponse = _producer.EncodeHandshakeResponse(_requestedStreamId, isFiltered: Backlog.FilterIndex != Backlog.NoFilter, _start);
         var needsConfirmation = _awaitsConfirmation = _producer.NeedsConfirmation(_hints);
-        _preambleBytes = SharedFrame.HeaderLength + handshakeResponse.Length;
+        _extraBytes = SharedFrame.HeaderLength + handshakeResponse.Length;
         await _link.SendRawAsync(handshakeResponse, CancellationToken.None).ConfigureAwait(false);
         while (preamble.TryDequeue(out var message))
         {
-            _preambleBytes += SharedFrame.HeaderLength + message.Length;
+            _extraBytes += SharedFrame.HeaderLength + message.Length;
             await _link.SendRawAsync(message, CancellationToken.None).ConfigureAwait(false);
         }
 
@@ -258,22 +262,28 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private ValueTask BeginWrite()
     {
         var count = Backlog.Batch.Count;
-        var payloadBytes = Backlog.Batch.PayloadLength;
         var bytes = Backlog.Batch.Join();
+        if (JsonConverter is not null)
+        {
+            bytes = JsonConverter.ConvertFrames(bytes);
+            Interlocked.Add(ref _extraBytes, bytes.Length - Backlog.Batch.Length);
+        }
+
+        var payloadBytes = bytes.Length - (count * SharedFrame.HeaderLength);
         _channel.RecordBatch(count, payloadBytes);
         _producer.Context.Metrics.RecordSent(_producer.Labels, count, payloadBytes);
         return bytes.Length <= ChunkBytes
             ? _link.Sender.SendFramedAsync(bytes, count, CancellationToken.None)
-            : WriteChunksAsync(bytes); // only a batch with a single message can exceed MaxBatchBytes
+            : WriteChunksAsync(bytes, count);
     }
 
-    /// <summary>Writes a large message in chunks and reports progress after each, so that a slow path is not mistaken for a stall.</summary>
-    private async ValueTask WriteChunksAsync(ReadOnlyMemory<byte> frame)
+    /// <summary>Writes a large batch in chunks and reports progress after each, so that a slow path is not mistaken for a stall.</summary>
+    private async ValueTask WriteChunksAsync(ReadOnlyMemory<byte> frames, int count)
     {
-        for (var offset = 0; offset < frame.Length; offset += ChunkBytes)
+        for (var offset = 0; offset < frames.Length; offset += ChunkBytes)
         {
-            var chunk = frame.Slice(offset, Math.Min(ChunkBytes, frame.Length - offset));
-            await _link.Sender.SendFramedAsync(chunk, frameCount: offset == 0 ? 1 : 0, CancellationToken.None).ConfigureAwait(false);
+            var chunk = frames.Slice(offset, Math.Min(ChunkBytes, frames.Length - offset));
+            await _link.Sender.SendFramedAsync(chunk, frameCount: offset == 0 ? count : 0, CancellationToken.None).ConfigureAwait(false);
             _producer.OnConsumerProgress(this);
         }
     }

@@ -52,7 +52,7 @@ internal sealed partial class ProducerDriver<T>
         if (subscription is not null || _isClosed || _shared.Length >= MaxSharedSubscriptions)
             return subscription;
         var request = new SharingRequest(name, Key: null, Window: 1, _maxMessageBytes, Criteria.Default);
-        subscription = AddSubscription(new SharingRule<T>(request, selector: null, matcher: null, _codec));
+        subscription = AddSubscription(new SharingRule<T>(request, selector: null, matcher: null, ReadCodec));
         subscription.Core.Expect(_context.Now);
         return subscription;
     }

@@ -23,6 +23,6 @@ internal sealed partial class ProducerDriver<T>
 
         // As part of the key's name, the choice changes like any other key: when all members agree, and for the waiting messages too.
         var isNormalized = hints.NormalizesKeys && request.Key is not null;
-        return ServeMemberAsync(link, peer, requestedStreamId, isNormalized ? request with { Key = KeySelector<T>.NormalizedPrefix + request.Key } : request);
+        return ServeCompatibleMemberAsync(link, peer, requestedStreamId, isNormalized ? request with { Key = KeySelector<T>.NormalizedPrefix + request.Key } : request, hints);
     }
 }

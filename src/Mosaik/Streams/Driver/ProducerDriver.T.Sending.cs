@@ -250,7 +250,7 @@ internal sealed partial class ProducerDriver<T>
 
     private SharedFrame Encode(T message)
     {
-        var frame = _context.Frames.Encode(message, _codec, _maxMessageBytes);
+        var frame = _context.Frames.Encode(message, _writeCodec, _maxMessageBytes);
         if ((_shared.Length > 0 || !_isOnline) && Tracing.IsEnabled) // a waiting write may go to the first member
             frame.Trace = StreamTrace.EncodeCurrentSpan();
         return frame;

@@ -49,33 +49,6 @@ internal sealed partial class ProducerDriver<T>
         }
     }
 
-    public override async Task ServeMemberAsync(Link link, PeerInfo peer, StreamId requestedStreamId, SharingRequest request)
-    {
-        var selector = request.Key is null ? null : KeySelector<T>.TryCreate(request.Key);
-        var refusal = CompileFilter(request.Criteria, out var matcher);
-        if (refusal is null && (_options.Framing is not null || _authorizationGate?.TryEnter(peer) == false))
-            refusal = CloseCode.NotAllowed;
-        if (refusal is null)
-        {
-            var rule = new SharingRule<T>(request, selector, matcher, _codec) { HidesKeys = _options.AcceptIf is not null || _options.Tickets.Count > 0 };
-            var member = new OutgoingMember<T>(this, link, peer.Entry, rule);
-            if (TryAddMember(member, out refusal) is { } subscription)
-            {
-                _context.Metrics.OnSubscriptionAccepted(Labels);
-                if (_authorizationGate?.IsRevoked(link.RemoteId) == true)
-                    member.Close(CloseCode.NotAllowed);
-                OnSharingChanged();
-                await member.RunAsync(subscription.Core, EncodeHandshakeResponse(requestedStreamId, isFiltered: matcher is not null)).ConfigureAwait(false);
-                return;
-            }
-
-            _authorizationGate?.Leave(link.RemoteId);
-        }
-
-        StopExpecting(request.Name);
-        await RefuseAsync(link, refusal.GetValueOrDefault()).ConfigureAwait(false);
-    }
-
     internal (int Count, long Bytes) TakeBatch(SharedMember member, ArrayBufferWriter<byte> output, int maxBytes)
     {
         lock (_lock)
@@ -108,6 +81,7 @@ internal sealed partial class ProducerDriver<T>
             hasFailed = reason == SharingWire.MemberReplaced || (reason != CloseCode.NotAllowed && member.Member is { Role: not MemberRole.Removed, SentCount: > 0 });
             core.OnLinkClosed(member.Member, reason, _isOnline, _context.Now);
             _memberLinks.Remove(member.Member);
+            ChooseForm();
             _closedSubscriptionTotals.Messages += member.Channel.Datums;
             _closedSubscriptionTotals.Bytes += member.Channel.Bytes;
         }
@@ -119,6 +93,33 @@ internal sealed partial class ProducerDriver<T>
             StreamsLog.ConsumerLeft(_context.Logger, Name, member.Member.Id, reason);
         OnSharingChanged();
         _sharingSignal?.Set(); // the subscription may expire now
+    }
+
+    private async Task ServeCompatibleMemberAsync(Link link, PeerInfo peer, StreamId requestedStreamId, SharingRequest request, ConsumerHints hints)
+    {
+        var selector = request.Key is null ? null : KeySelector<T>.TryCreate(request.Key);
+        var refusal = CompileFilter(request.Criteria, out var matcher);
+        if (refusal is null && (_options.Framing is not null || _authorizationGate?.TryEnter(peer) == false))
+            refusal = CloseCode.NotAllowed;
+        if (refusal is null)
+        {
+            var rule = new SharingRule<T>(request, selector, matcher, ReadCodec) { HidesKeys = _options.AcceptIf is not null || _options.Tickets.Count > 0 };
+            var member = new OutgoingMember<T>(this, link, peer.Entry, rule, FindJsonConverter(hints));
+            if (TryAddMember(member, out refusal) is { } subscription)
+            {
+                _context.Metrics.OnSubscriptionAccepted(Labels);
+                if (_authorizationGate?.IsRevoked(link.RemoteId) == true)
+                    member.Close(CloseCode.NotAllowed);
+                OnSharingChanged();
+                await member.RunAsync(subscription.Core, EncodeHandshakeResponse(requestedStreamId, isFiltered: matcher is not null)).ConfigureAwait(false);
+                return;
+            }
+
+            _authorizationGate?.Leave(link.RemoteId);
+        }
+
+        StopExpecting(request.Name);
+        await RefuseAsync(link, refusal.GetValueOrDefault()).ConfigureAwait(false);
     }
 
     private SharedSubscription? TryAddMember(OutgoingMember<T> member, out CloseCode? refusal)
@@ -136,6 +137,7 @@ internal sealed partial class ProducerDriver<T>
                 return null;
             subscription ??= AddSubscription(rule);
             _memberLinks.Add(member.Member, member);
+            ChooseForm();
             subscription.Core.Add(member.Member);
             if (_lastRefusal?.Consumer == member.Member.Id)
                 _lastRefusal = null;
@@ -283,7 +285,7 @@ internal sealed partial class ProducerDriver<T>
     {
         try
         {
-            WriteToSink(_codec.TryDecode(frame.Payload.Span, out var message) ? message : throw new InvalidDataException("The codec cannot decode its own message."));
+            WriteToSink(ReadCodec.TryDecode(frame.Payload.Span, out var message) ? message : throw new InvalidDataException("The codec cannot decode its own message."));
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

@@ -64,6 +64,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         _options = options;
         _codec = StreamContext.GetCodecOrDefault(options.Codec);
         _maxMessageBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
+        _binary = BinaryCodec<T>.TryCreate(_codec, _maxMessageBytes);
+        _writeCodec = ReadCodec;
         _core = new FanOutCore(options.BufferSize, options.MaxBufferedBytes, options.Lagging, options.StallTimeout);
         _backgroundLoopSignal = new Signal(context.Scheduler, context.TimeProvider);
         _whenClosed = new Completion(context.Scheduler);
@@ -340,6 +342,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
             _filters.Remove(subscription.Backlog.FilterIndex);
             _subscriptions.Remove(subscription);
+            ChooseForm();
             channel.SetDropped(isCutOff ? missedCount : subscription.Backlog.DroppedCount);
 
             // SetUndelivered subtracted these messages from the channel's counters. Add them back, because totals must never decrease.
@@ -419,6 +422,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             var filterIndex = _filters.Add(matcher);
             subscription = new OutgoingSubscription<T>(this, link, peer, _core, requestedStreamId, criteria, filterIndex, hints, _acceptedCount);
             _subscriptions.Add(subscription);
+            ChooseForm();
             if (_lastRefusal?.Consumer == link.RemoteId)
                 _lastRefusal = null;
         }

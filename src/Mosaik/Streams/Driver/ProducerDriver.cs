@@ -47,9 +47,6 @@ internal abstract class ProducerDriver(StreamId streamId, StreamId? alias, Type 
     /// <summary>Like <see cref="ServeAsync"/>, for a member of a shared subscription.</summary>
     public abstract Task ServeMemberAsync(Link link, PeerInfo peer, StreamId requestedStreamId, SharingRequest request, ConsumerHints hints);
 
-    /// <summary>Serves a member whose key is compatible.</summary>
-    public abstract Task ServeMemberAsync(Link link, PeerInfo peer, StreamId requestedStreamId, SharingRequest request);
-
     /// <summary>Decides again about a reader's waiting writes, and returns the readers that they wait for.</summary>
     public abstract List<WaitPath> RecheckWaitingWrites(WaitingReader reader, bool isMarked);
 

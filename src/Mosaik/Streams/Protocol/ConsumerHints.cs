@@ -19,6 +19,9 @@ internal readonly record struct ConsumerHints(bool IsObserver, bool NormalizesKe
     /// <summary>Whether an observer that falls behind misses its oldest messages, instead of being disconnected.</summary>
     public bool DropsOldest { get; init; }
 
+    /// <summary>Identifies the binary form that the consumer reads beside JSON, or is 0.</summary>
+    public ulong BinaryHash { get; init; }
+
     private static ReadOnlySpan<byte> Marker => "hint\x01"u8;
 
     /// <summary>Removes the block from the end of <paramref name="extension"/>. A missing or malformed block has no hints.</summary>
@@ -31,10 +34,15 @@ internal readonly record struct ConsumerHints(bool IsObserver, bool NormalizesKe
         if (start < 0)
             return default;
         var reader = new PostcardReader(extension[start..end]);
-        if (!reader.TryReadUInt64(out var flags) || !reader.TryReadUInt64(out var schemaHash) || !reader.TryReadBytes(out var keyLayout))
+        if (!reader.TryReadUInt64(out var flags) || !reader.TryReadUInt64(out var schemaHash) || !reader.TryReadBytes(out var keyLayout)
+            || !reader.TryReadUInt64(out var binaryHash))
             return default;
         extension = extension[..start];
-        return new((flags & ObserverFlag) != 0, (flags & NormalizesKeysFlag) != 0, schemaHash, Layout.Decode(keyLayout)) { DropsOldest = (flags & DropsOldestFlag) != 0 };
+        return new((flags & ObserverFlag) != 0, (flags & NormalizesKeysFlag) != 0, schemaHash, Layout.Decode(keyLayout))
+        {
+            DropsOldest = (flags & DropsOldestFlag) != 0,
+            BinaryHash = binaryHash,
+        };
     }
 
     /// <summary>Appends as much as fits, because a producer that does not know the block counts it as part of the criteria.</summary>
@@ -46,6 +54,7 @@ internal readonly record struct ConsumerHints(bool IsObserver, bool NormalizesKe
         writer.WriteUInt64((IsObserver ? ObserverFlag : 0) | (NormalizesKeys ? NormalizesKeysFlag : 0) | (DropsOldest ? DropsOldestFlag : 0));
         writer.WriteUInt64(SchemaHash);
         writer.WriteBytes(KeyLayout is null ? [] : KeyLayout.Encoded.Span);
+        writer.WriteUInt64(BinaryHash);
         var body = writer.ToArrayAndDispose();
         byte[] extended = [.. extension, .. body, (byte)body.Length, (byte)(body.Length >> 8), .. Marker];
         return extended.Length <= Criteria.MaxBytes ? extended : (KeyLayout is null ? default : this with { KeyLayout = null }).AppendTo(extension);

@@ -41,6 +41,8 @@ internal sealed partial class SharingWorld(ulong seed, RunOptions options) : Nod
 
     private SimulationRandom Random => field ??= RandomOf("plan");
 
+    private SimulationRandom Formats => field ??= RandomOf("formats");
+
     private List<Source> LiveSources => Sources.FindAll(static source => source.IsLive);
 
     public override void OnError(string node, string message, Exception? exception)
@@ -141,6 +143,8 @@ internal sealed partial class SharingWorld(ulong seed, RunOptions options) : Nod
             SecretKey = SecretKey.FromText($"node {identity ?? index} of {Random.Seed}"),
             Scheduler = processor,
             TimeProvider = processor.Clock,
+            Format = DatumFormat.Json(),
+            Streams = new() { MaxDatumBytes = Formats.OneIn(4) ? 1 << 20 : 1 << 21 }, // only nodes with the same limit exchange the binary form
         };
         var host = new Host(index, identity ?? index, await StartNodeAsync(NameOf(index), nodeOptions, []), processor);
         Record(index, "starts as", host.Identity);

@@ -10,14 +10,14 @@ public sealed record Reading(int Device, int Number);
 public sealed record TextReading(string Device, string Number);
 
 /// <summary>One producer and its members in virtual time, with a record of every handler that has returned.</summary>
-internal sealed class SharingWorld : IDisposable
+internal sealed class SharingWorld(SimulatedWorld? world = null) : IDisposable
 {
     public const string Readings = "readings";
     public const int DeviceCount = 60;
 
     private int _writtenCount;
 
-    public SimulatedWorld World { get; } = new(1);
+    public SimulatedWorld World { get; } = world ?? new(1);
 
     public List<(Member Member, StreamMessage<Reading> Message, TimeSpan At)> Handled { get; } = [];
 

@@ -80,6 +80,7 @@ internal static class RustCaller
                 caller.Unbind(route, problem);
             else if (route is { Session: null, IsAllowed: true })
                 route.OnBound(Signature, MaxLinksPerHandler);
+            caller.ChooseForm();
         }
 
         context.Changed.Set();

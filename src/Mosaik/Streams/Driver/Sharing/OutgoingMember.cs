@@ -24,13 +24,13 @@ internal sealed class OutgoingMember<T>
     private readonly Completion _closed;
     private int _isClosing;
 
-    public OutgoingMember(ProducerDriver<T> producer, Link link, PeerEntry peer, SharingRule<T> rule)
+    public OutgoingMember(ProducerDriver<T> producer, Link link, PeerEntry peer, SharingRule<T> rule, BinaryCodec? jsonConverter)
     {
         var context = producer.Context;
         (_producer, _link, _watch) = (producer, link, context.Peers.Watch(link.Connection));
         _wake = new Signal(context.Scheduler, context.TimeProvider);
         _closed = new Completion(context.Scheduler);
-        Member = new SharedMember(link.RemoteId, rule);
+        Member = new SharedMember(link.RemoteId, rule) { JsonConverter = jsonConverter };
         Channel = context.CreateChannel(producer.StreamId, producer: context.LocalId, consumer: link.RemoteId, peer, rule.Request.Criteria);
         Channel.SharedSubscription = rule.Request.Name;
     }

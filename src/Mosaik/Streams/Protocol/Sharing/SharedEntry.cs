@@ -15,6 +15,9 @@ internal sealed class SharedEntry(int slot)
     /// <summary>The size of the payload, which spares an acknowledgement the access to the frame.</summary>
     public int Bytes { get; set; }
 
+    /// <summary>The size in which the message was last sent. It is larger than <see cref="Bytes"/> after a conversion to JSON.</summary>
+    public int SentBytes { get; set; }
+
     /// <summary>The number of messages that the subscription had accepted before this one.</summary>
     public long Position { get; set; }
 

@@ -30,6 +30,9 @@ internal sealed class SharedMember(PeerId id, SharingRule rule)
     /// <summary>Whether the member is newer than release 0.3, so that it reports failures and can be recalled.</summary>
     public bool SendsReports { get; } = rule.Request.Version > 0;
 
+    /// <summary>Converts the binary messages, if the member cannot read them.</summary>
+    public BinaryCodec? JsonConverter { get; init; }
+
     public MemberRole Role { get; set; }
 
     /// <summary>Whether the member is active, but has returned its share for a while.</summary>

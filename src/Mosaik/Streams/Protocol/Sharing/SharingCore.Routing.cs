@@ -80,7 +80,7 @@ internal sealed partial class SharingCore
         {
             var member = entry.Member!; // a sent message has a member
             Assign(entry, member);
-            (member.SentCount, member.SentBytes) = (member.SentCount + 1, member.SentBytes + entry.Bytes);
+            (member.SentCount, member.SentBytes) = (member.SentCount + 1, member.SentBytes + entry.SentBytes);
             if (Rule.HasKey)
                 GetKeyState(entry, holder: member).Count++;
         }
@@ -137,7 +137,7 @@ internal sealed partial class SharingCore
     {
         var (key, bytes) = (entry.Key, entry.Bytes);
         (member.Count, member.Bytes) = (member.Count - 1, member.Bytes - bytes);
-        (member.SentCount, member.SentBytes) = (member.SentCount - 1, member.SentBytes - bytes);
+        (member.SentCount, member.SentBytes) = (member.SentCount - 1, member.SentBytes - entry.SentBytes);
         if (Rule.HasKey)
         {
             ReleaseKey(key);

@@ -127,7 +127,8 @@ internal sealed partial class SharingCore(SharingRule rule, SharingLimits limits
         while (output.WrittenCount < maxBytes && CanSendNext(member))
         {
             var entry = member.Ready.Dequeue();
-            var payload = entry.Frame.Payload.Span;
+            var payload = member.JsonConverter is { } converter ? converter.ToJson(entry.Frame.Payload.Span) : entry.Frame.Payload.Span;
+            entry.SentBytes = payload.Length;
             if (entry.Frame.Trace is { } trace && member.SendsReports)
                 SharingWire.WriteTrace(output, trace);
             if (entry.IsLastChance && member.SendsReports)
