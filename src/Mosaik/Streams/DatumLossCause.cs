@@ -11,7 +11,7 @@ public enum DatumLossCause
 
     /// <summary>
     /// The producer disconnected the consumer for reading too slowly. The consumer resubscribes shortly afterwards, and messages sent in
-    /// the meantime are lost.
+    /// the meantime are lost. A producer that is disposed also gives up a consumer that does not read.
     /// </summary>
     TooSlow = 2,
 

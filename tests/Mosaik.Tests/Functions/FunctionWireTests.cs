@@ -18,8 +18,10 @@ public sealed class FunctionWireTests
         w.Serve(w.A, function: Sleep with { Format = new BareJson() });
         await using var link = await OpenAsync(w, w.Client);
         await link.SendRawAsync(Convert.FromHexString("1f0000aabb"));
-        await link.SendRawAsync(Convert.FromHexString($"01012b{Sleep.Id}046a736f6e0264000000ff"));
-        Assert.Equal("20010f8008046a736f6e0080808002000000", Convert.ToHexStringLower((await link.ReceiveAsync()).Span));
+        await link.SendRawAsync(Convert.FromHexString($"01012c{Sleep.Id}046a736f6e026400000007ff"));
+        Assert.Equal("2001108008046a736f6e008080800200000000", Convert.ToHexStringLower((await link.ReceiveAsync()).Span));
+        await link.SendRawAsync(Convert.FromHexString($"01032a{Sleep.Id}046a736f6e0064000000")); // release 0.3 sends no binary hash
+        Assert.StartsWith("2003", Convert.ToHexStringLower((await link.ReceiveAsync()).Span), StringComparison.Ordinal);
         await link.SendRawAsync(Convert.FromHexString("03020501640000ff30"));
         Assert.Equal("22020100226122", Convert.ToHexStringLower((await link.ReceiveAsync()).Span));
     });

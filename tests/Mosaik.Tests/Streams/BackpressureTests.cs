@@ -166,7 +166,8 @@ public sealed class BackpressureTests : IDisposable
     public void Disposing_gives_up_and_logs_the_loss(string situation, double minSeconds, double maxSeconds) => Run(async () =>
     {
         var (source, sink) = (await StartAsync(), await StartAsync());
-        _ = sink.Streams.Consume("lines", new ConsumerOptions<Line> { QueueSize = 4 });
+        List<DatumLoss> losses = [];
+        var consumer = sink.Streams.Consume("lines", new ConsumerOptions<Line> { QueueSize = 4, OnLoss = losses.Add });
         var producer = await ProduceAsync(source, consumerCount: 1);
         await WriteAsync(producer, 1000);
         await DelayAsync(1);
@@ -175,7 +176,14 @@ public sealed class BackpressureTests : IDisposable
         var startedAt = Now;
         await (situation == "stopping" ? source.DisposeAsync() : producer.DisposeAsync());
         Assert.InRange((Now - startedAt).TotalSeconds, minSeconds, maxSeconds);
-        Assert.Single(_log.Lines, static line => line.Id == 3009);
+        var warning = Assert.Single(_log.Lines, static line => line.Id == 3009);
+
+        await DelayAsync(1);
+        var readCount = 0;
+        for (; consumer.TryRead(out _); readCount++)
+            await DelayAsync(0.01);
+        Assert.Contains($"Up to {1000 - readCount} messages", warning.Text, StringComparison.Ordinal);
+        Assert.Equal(situation == "silent" ? [] : [DatumLossCause.TooSlow], losses.ConvertAll(static loss => loss.Cause));
     });
 
     [Fact]

@@ -338,6 +338,12 @@ internal sealed partial class IncomingSubscription<T>
         _consumer.ReportLoss(ProducerId, DatumLossCause.TooSlow, problem);
     }
 
+    private void ReportUnfinished()
+    {
+        StreamsLog.LastMessagesMissed(_context.Logger, _consumer.Name, ProducerId);
+        _consumer.ReportLoss(ProducerId, DatumLossCause.TooSlow, "The producer closed before this consumer had acknowledged its last messages, which may be lost.");
+    }
+
     /// <summary>Called when an established connection has closed and all messages received on it are queued.</summary>
     private void OnDisconnected(CloseCode? code, long receivedCount)
     {

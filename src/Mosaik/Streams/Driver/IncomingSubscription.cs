@@ -350,6 +350,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             var code = (error as LinkException)?.RemoteCode ?? link?.Connection.CloseInfo?.RemoteCode;
             if (code == CloseCode.NoCapacity && link?.Connection.CloseInfo?.Reason is { Length: > 0 } reason && reason != CloseCode.NoCapacity.Name)
                 _reachedLimit = SettingText.EscapeAndTruncate(reason, SubscriptionLimits.MaxReasonLength);
+            if (code == CloseCode.GracefulShutdown && link?.Connection.CloseInfo?.Reason == DrainCore.UnfinishedReason && !isBroadcast)
+                ReportUnfinished();
             return (code is null ? SubscriptionEndReason.Lost : SubscriptionEndReason.ClosedByPeer, code, IsHealthy());
         }
         finally

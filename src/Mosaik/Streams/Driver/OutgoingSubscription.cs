@@ -142,8 +142,12 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         _wake.Set();
     }
 
-    /// <summary>Closes with GracefulShutdown when the producer stops waiting, discarding the backlog.</summary>
-    public void AbortDrain() => Close(CloseCode.GracefulShutdown);
+    /// <summary>Closes with GracefulShutdown when the producer stops waiting, and tells the consumer that the backlog is discarded.</summary>
+    public void AbortDrain()
+    {
+        _link.Connection.Abort(CloseCode.GracefulShutdown, DrainCore.UnfinishedReason);
+        Close(CloseCode.GracefulShutdown);
+    }
 
     /// <summary>Waits until everything written so far is acknowledged, or the subscription has ended.</summary>
     public async ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken)

@@ -325,6 +325,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     {
         var previousState = Channels.SetState(channel, ChannelState.Terminated, reason);
         var isCutOff = reason == CloseCode.TooSlow || reason == FanOutCore.ConsumerSilent;
+        var isGivenUp = subscription.IsDrainIncomplete(reason);
         long missedCount;
         lock (_lock)
         {
@@ -335,8 +336,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             if (_options.Lagging != LagPolicy.Skip && !subscription.Backlog.DropsOldest)
                 missedCount += subscription.Backlog.DroppedCount;
 
-            // Third, if it was disconnected as too slow or silent, those sent but not acknowledged.
-            var undelivered = isCutOff ? subscription.Backlog.GetUnacknowledged() : default;
+            // Third, if it was disconnected as too slow or silent, or given up by a closing stream, those sent but not acknowledged.
+            var undelivered = isCutOff || isGivenUp ? subscription.Backlog.GetUnacknowledged() : default;
             channel.SetUndelivered(undelivered.Count, undelivered.Bytes);
             missedCount += undelivered.Count;
 
@@ -365,7 +366,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             else
                 StreamsLog.ConsumerSilent(_context.Logger, Name, channel.ConsumerId, missedCount);
         }
-        else if (subscription.IsDrainIncomplete(reason))
+        else if (isGivenUp)
         {
             _context.Metrics.RecordUnsentAtClose(Labels, missedCount);
             StreamsLog.DrainTimedOut(_context.Logger, Name, channel.ConsumerId, missedCount);

@@ -126,7 +126,7 @@ internal sealed class StreamMetrics
 
     public void RecordDroppedByProducer(in TagList labels, long items) => _itemsDroppedByProducer.Add(items, labels);
 
-    /// <summary>Counts the messages that were still queued for one consumer when the stream closed.</summary>
+    /// <summary>Counts the messages that one consumer had not acknowledged when the stream closed.</summary>
     public void RecordUnsentAtClose(in TagList labels, long items) => _itemsUnsentAtClose.Add(items, labels);
 
     /// <summary>Counts a message that had no recipient.</summary>

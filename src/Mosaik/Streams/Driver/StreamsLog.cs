@@ -43,8 +43,8 @@ internal static partial class StreamsLog
     public static partial void UndeliveredFailed(ILogger logger, string stream, Exception error);
 
     [LoggerMessage(3009, LogLevel.Warning,
-        "Stream {Stream}: the stream closed before consumer {Peer:N} had received everything. {Datums} messages were "
-        + "not sent, and the last sent messages may be lost. The producer waits until the consumer has stalled, DrainTimeout has "
+        "Stream {Stream}: the stream closed before consumer {Peer:N} had received everything. Up to {Datums} messages "
+        + "are lost. The producer waits until the consumer has stalled, DrainTimeout has "
         + "passed, or the node's shutdown time is over. Call FlushAsync to wait without a limit.", EventName = "DrainCutShort")]
     public static partial void DrainTimedOut(
         ILogger logger, string stream, PeerId peer, long datums);
@@ -162,6 +162,11 @@ internal static partial class StreamsLog
         "Stream {Stream}: a write has failed, because it would wait for itself in the cycle {Cycle}, whose buffer and reserve are full. "
         + "Write fewer messages for each one that is read, or raise BufferSize and MaxBufferedBytes.")]
     public static partial void CycleExhausted(ILogger logger, string stream, string cycle);
+
+    [LoggerMessage(3206, LogLevel.Warning,
+        "Stream {Stream}: producer {Peer:N} closed before this consumer had acknowledged its last messages, which may be lost. Read faster, or call "
+        + "FlushAsync before the producer is disposed.")]
+    public static partial void LastMessagesMissed(ILogger logger, string stream, PeerId peer);
 
     [LoggerMessage(3900, LogLevel.Warning,
         "Stream {Stream}: the producer has been throttled by {Consumers} for at least {Seconds} s, so writes are delayed and TrySend returns Full. "

@@ -6,6 +6,9 @@ namespace Mosaik.Streams.Protocol;
 /// <param name="stallTimeout">How long the receiver may make no progress, if the whole wait has no limit.</param>
 internal sealed class DrainCore(TimeSpan startedAt, TimeSpan? timeout, TimeSpan stallTimeout)
 {
+    /// <summary>The reason with which a producer closes the link of a consumer that it has given up.</summary>
+    public const string UnfinishedReason = "unfinished";
+
     /// <summary>Long enough for the failover of a receiver's database.</summary>
     public static readonly TimeSpan DefaultStallTimeout = TimeSpan.FromSeconds(30);
 
