@@ -1,4 +1,5 @@
 using Mosaik.Collections;
+using Mosaik.Collections.Driver;
 using Mosaik.Groups;
 using Mosaik.Testing;
 
@@ -60,6 +61,30 @@ public sealed class CurrentReadTests : IDisposable
         Assert.DoesNotContain(first, static read => read.IsCompleted);
         await Task.WhenAll([.. first, .. Enumerable.Range(0, 128).Select(_ => follower.GetAsync("k").AsTask())]);
         Assert.Equal(before + 2, follower.SharedInstance.ReadBarrier.RoundCount);
+    });
+
+    [Fact]
+    public void Requests_share_deferred_rounds_that_start_after_they_began_and_allocate_little() => _world.Run(async () =>
+    {
+        var maps = await OpenAsync();
+        var barrier = maps[(LeaderOf(maps) + 1) % 3].SharedInstance.ReadBarrier;
+        var (profile, before) = (new ReadProfile(), barrier.RoundCount);
+        profile.RecordRead(barrier, blocks: true);
+        var first = Enumerable.Range(0, 32).Select(_ => RequestAsync()).ToArray();
+        await _world.DelayAsync(0.001);
+        var allocatedBefore = GC.GetAllocatedBytesForCurrentThread();
+        var second = Enumerable.Range(0, 32).Select(_ => RequestAsync()).ToArray();
+        var bytesPerRequest = (GC.GetAllocatedBytesForCurrentThread() - allocatedBefore) / second.Length;
+        await Task.WhenAll([.. first, .. second]);
+        Assert.Equal(before + 2, barrier.RoundCount);
+        Assert.InRange(bytesPerRequest, 1, 1600);
+
+        async Task RequestAsync()
+        {
+            using var scope = ReadScope.Begin();
+            await scope.PrepareAsync(profile, CancellationToken.None);
+            Assert.False(barrier.MustWait(scope.StartRound));
+        }
     });
 
     [Fact]

@@ -108,7 +108,7 @@ internal sealed class ReadScope : IDisposable
         SwitchTo(profile);
         if (profile?.Predict() is not [_, ..] barriers)
             return;
-        await WaitAsync(barriers, cancellationToken).ConfigureAwait(false);
+        await StartWaits(barriers, mayDefer: true, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellationToken.ThrowIfCancellationRequested();
     }
 
@@ -125,13 +125,8 @@ internal sealed class ReadScope : IDisposable
         WaitForMessageAsync(Restart(ref _messageRound, round), round, cancellationToken);
 
     /// <summary>Never throws, because a failed wait must not fail work that turns out to read nothing. A read detects the failure itself.</summary>
-    public async Task WaitAsync(ReadBarrier[] barriers, CancellationToken cancellationToken)
-    {
-        if (barriers is [])
-            return;
-        Task waits = Task.WhenAll(barriers.Where(barrier => barrier.MustWait(DueRound)).Select(barrier => barrier.TryWaitAsync(cancellationToken).AsTask()));
-        await waits.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
+    public async Task WaitAsync(ReadBarrier[] barriers, CancellationToken cancellationToken) =>
+        await StartWaits(barriers, mayDefer: false, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>Ends the scope unless it is still retained, also for the tasks and timers that have captured it. Each user calls this once.</summary>
     public void Dispose()
@@ -170,6 +165,21 @@ internal sealed class ReadScope : IDisposable
         if (Interlocked.CompareExchange(ref _profile, profile.AfterRestart, profile) == profile) // a scope that has just ended must stay ended
             profile.RecordRun();
         return profile.AfterRestart.Predict();
+    }
+
+    // Most work reads one database, and then awaits that barrier's own task.
+    private Task StartWaits(ReadBarrier[] barriers, bool mayDefer, CancellationToken cancellationToken)
+    {
+        Task? waits = null;
+        foreach (var barrier in barriers)
+        {
+            if (!barrier.MustWait(DueRound))
+                continue;
+            Task wait = barrier.TryWaitAsync(mayDefer, cancellationToken);
+            waits = waits is null ? wait : Task.WhenAll(waits, wait);
+        }
+
+        return waits ?? Task.CompletedTask;
     }
 
     private bool TryAddUser()
