@@ -81,11 +81,11 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <returns>True if this node has a value for the key.</returns>
     public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
     {
-        var bytes = Find(key);
-        if (bytes is null)
+        var entry = Find(key);
+        if (entry is null)
             _driver.Metrics.RecordMiss();
-        value = bytes is null ? default : _valueCodec.Decode(bytes);
-        return bytes is not null;
+        value = entry is null ? default : Read(entry);
+        return entry is not null;
     }
 
     /// <summary>
@@ -96,7 +96,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <returns>The value, or no value if none of the responding nodes has one.</returns>
     /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
     public ValueTask<Optional<TValue>> GetAsync(TKey key, CancellationToken cancellationToken = default) =>
-        Find(key) is { } bytes ? new(new Optional<TValue>(_valueCodec.Decode(bytes))) : FetchAsync(key, cancellationToken);
+        Find(key) is { } entry ? new(new Optional<TValue>(Read(entry))) : FetchAsync(key, cancellationToken);
 
     /// <summary>
     /// Gets the value of a key, and computes it if no node has it. Only one caller among all connected nodes runs the
@@ -129,7 +129,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     {
         ArgumentNullException.ThrowIfNull(make);
         var expiry = CreateExpiry(lifetime, slidingLifetime);
-        return Find(key) is { } bytes ? new(_valueCodec.Decode(bytes)) : FetchOrComputeAsync(key, make, expiry, cancellationToken);
+        return Find(key) is { } entry ? new(Read(entry)) : FetchOrComputeAsync(key, make, expiry, cancellationToken);
     }
 
     /// <summary>
@@ -255,12 +255,15 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
         }
     }
 
+    private TValue Read(CacheEntry entry) => _valueCodec.Copier is { } copier
+        && (copier.TryCopy(entry, out var value) || copier.TryDecode(entry, entry.Value, out value)) ? value : _valueCodec.Decode(entry.Value);
+
     private Expiry CreateExpiry(TimeSpan? lifetime, TimeSpan? slidingLifetime) => new(
         ClampLifetime(lifetime ?? _defaultLifetime, nameof(lifetime)),
         slidingLifetime is { } sliding ? ClampLifetime(sliding, nameof(slidingLifetime)) : TimeSpan.Zero);
 
     [SkipLocalsInit]
-    private byte[]? Find(TKey key)
+    private CacheEntry? Find(TKey key)
     {
         ValidateKeyAndState(key);
         if (key is string { Length: > CacheSettings.MaxKeyBytes })

@@ -14,7 +14,7 @@ public sealed record CacheOptions
     private const int MinBytes = 4096;
 
     /// <summary>
-    /// The memory limit for this node's entries in bytes, counting the serialized keys and values plus 224 bytes per
+    /// The memory limit for this node's entries in bytes, counting the serialized keys and values plus 240 bytes per
     /// entry. The default is 128 MiB. The least-read entries are evicted first. One entry may use a quarter of the
     /// limit, and at most 16 MiB. The cache shrinks when other data needs the node's memory quota.
     /// </summary>

@@ -247,7 +247,7 @@ public sealed partial class NetworkCollections
     {
         var valueCodec = ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
         _context.Initializers.Run(valueCodec.JsonContract);
-        valueCodec.Cache = GetDecodedCache<T>();
+        (valueCodec.Cache, valueCodec.PrototypeCache) = (GetDecodedCache<T>(), DecodedCache);
         return valueCodec;
     }
 

@@ -19,13 +19,14 @@ internal sealed partial class CacheDriver
     /// <summary>
     /// Returns the local value of a key and records the read. A closed cache always misses, because it no longer receives removals.
     /// </summary>
-    public byte[]? Find(ReadOnlySpan<byte> key)
+    public CacheEntry? Find(ReadOnlySpan<byte> key)
     {
         var now = _context.ApplicationNow;
         if (_core.Table.Find(key) is not { } entry || !entry.IsLiveAt(now) || _isClosed)
             return null;
         Metrics.RecordHit();
-        return ReadValue(entry, now);
+        RecordRead(entry, now);
+        return entry;
     }
 
     /// <summary>Sets a key, or removes it if the value is null, without waiting for the other nodes.</summary>
@@ -188,10 +189,11 @@ internal sealed partial class CacheDriver
     private byte[] ReadFetchedValue(CacheEntry entry)
     {
         Metrics.RecordFetch();
-        return ReadValue(entry, _context.ApplicationNow);
+        RecordRead(entry, _context.ApplicationNow);
+        return entry.Value!; // a live entry has a value
     }
 
-    private byte[] ReadValue(CacheEntry entry, TimeSpan now)
+    private void RecordRead(CacheEntry entry, TimeSpan now)
     {
         if (entry.RecordRead(now)) // true if the other nodes must renew the entry's sliding expiration
         {
@@ -201,8 +203,6 @@ internal sealed partial class CacheDriver
                 ProcessOutputs();
             }
         }
-
-        return entry.Value!; // a live entry has a value
     }
 
     /// <summary>

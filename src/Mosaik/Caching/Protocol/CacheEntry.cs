@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Mosaik.Codecs.Decoding;
 using Mosaik.Waiting;
 
 namespace Mosaik.Caching.Protocol;
@@ -11,10 +12,10 @@ namespace Mosaik.Caching.Protocol;
 /// Times are on the node's monotonic clock. Readers call <see cref="IsLiveAt"/> and <see cref="RecordRead"/> without a lock. A race only
 /// undercounts the reads.
 /// </remarks>
-internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value) : IIntrusiveNode<CacheEntry>
+internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value) : DecodedSlots, IIntrusiveNode<CacheEntry>
 {
     /// <summary>The bytes used by the entry object, its array headers and its dictionary node.</summary>
-    public const int OverheadBytes = 224;
+    public const int OverheadBytes = 240;
 
     private const int MaxUseCount = 3;
 

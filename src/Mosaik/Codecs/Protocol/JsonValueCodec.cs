@@ -1,6 +1,8 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Mosaik.Codecs.Decoding;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
@@ -26,7 +28,12 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
         MaxDepth = codec.Options.MaxDepth,
     };
 
+    private StrongBox<ValueCopier<T>?>? _copier;
+
     public override JsonTypeInfo? JsonContract => codec.UnderlyingReadContract;
+
+    public override ValueCopier<T>? Copier =>
+        (_copier ??= new(PrototypeCache is { } cache && codec.HasProof ? ValueCopier<T>.Create(this, codec.ReadContract, cache) : null)).Value;
 
     public override byte[] Encode(T value, int maxBytes)
     {

@@ -21,6 +21,9 @@ internal abstract class ValueCodec(DatumFormat format, StoreId store)
     /// <summary>The cache of the collection's decoded keys, or null if each read decodes its own key.</summary>
     public DecodedValueCache? KeyCache { get; set; }
 
+    /// <summary>The node's cache for the prototypes of a <see cref="ValueCopier{T}"/>; null if the codec has no readers.</summary>
+    public DecodedValueCache? PrototypeCache { get; set; }
+
     public abstract Type Type { get; }
 
     /// <summary>
@@ -68,6 +71,9 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// Whether every value has exactly one encoding in all application versions, so that values can be compared by their bytes.
     /// </summary>
     public virtual bool HasUniqueEncoding => false;
+
+    /// <summary>Makes the copies of the values that readers must not share; null if each such read decodes its value.</summary>
+    public virtual ValueCopier<T>? Copier => null;
 
     /// <summary>Whether a postcard value can contain a dictionary or a set, whose comparer its copy may lack.</summary>
     public bool MayHaveComparers { get; } = format.IsPostcard && CollectionComparers.MayOccurIn(typeof(T));

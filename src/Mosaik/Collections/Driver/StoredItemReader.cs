@@ -10,8 +10,9 @@ namespace Mosaik.Collections.Driver;
 
 /// <summary>Decodes the keys and values of stored items. <c>partIndex</c> selects one of an item's encoded fields.</summary>
 /// <remarks>
-/// All readers share the decoded objects in the <see cref="DecodedValueCache"/>. A newly cached object is cold. Another read promotes it to
-/// hot, and the item then references it directly. Value types without references are decoded on every read, which is cheaper than boxing.
+/// Readers get their own copies of mutable values (<see cref="ValueCopier{T}"/>), and share the other decoded objects in the
+/// <see cref="DecodedValueCache"/>. A newly cached object is cold. Another read promotes it to hot, and the item then references it directly.
+/// Value types without references are decoded on every read, which is cheaper than boxing.
 /// </remarks>
 internal static class StoredItemReader
 {
@@ -93,8 +94,11 @@ internal static class StoredItemReader
         }
     }
 
+    [SkipLocalsInit]
     private static bool TryReadCold<T>(StoredItem item, int partIndex, ValueCodec<T> codec, [MaybeNullWhen(false)] out T value)
     {
+        if (codec is { Cache: null, Copier: { } copier })
+            return copier.TryCopy(item, out value) || copier.TryDecode(item, item.GetPart(partIndex, stackalloc byte[StoredItem.BufferBytes]), out value);
         if (codec.Cache?.Promote(item, isKey: false) is T cachedValue)
         {
             value = cachedValue;

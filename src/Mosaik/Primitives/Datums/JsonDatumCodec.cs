@@ -23,6 +23,9 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
 
     public bool IsDeserializable => _isDeserializable.Value;
 
+    /// <summary>Whether the type has a <see cref="RoundTripProof"/>.</summary>
+    public bool HasProof => _proof.Value is not null;
+
     /// <summary>Whether a value must pass the <see cref="JsonNameCheck"/>.</summary>
     public bool ChecksNames { get; init; }
 
