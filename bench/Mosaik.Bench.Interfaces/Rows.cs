@@ -1,4 +1,3 @@
-using System.Net.Http.Json;
 using System.Text.Json;
 using Medallion.Threading;
 using Microsoft.Extensions.Caching.Distributed;
@@ -9,7 +8,6 @@ using Mosaik.DistributedLock;
 using Mosaik.Groups;
 using Mosaik.Hosting;
 using Mosaik.Jobs;
-using Mosaik.Primitives;
 using Mosaik.Streams;
 
 namespace Mosaik.Bench.Interfaces;

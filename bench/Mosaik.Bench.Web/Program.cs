@@ -3,7 +3,7 @@ using Mosaik.Bench.Contracts.Messaging;
 using Mosaik.Bench.Web;
 using Mosaik.Bench.Web.Blogs;
 
-INodeRole? role = args switch
+var role = args switch
 {
     ["node", "hub-server"] => new HubServer(),
     ["node", "hub-clients"] => new HubClients(),
