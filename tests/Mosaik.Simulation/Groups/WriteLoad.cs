@@ -47,7 +47,7 @@ internal sealed class WriteLoad(TimeProvider time, int valueLength = 8000)
     public int[] Writers { get; set; } = [0];
 
     /// <summary>Each node's weak query, if the target is a group.</summary>
-    public List<Func<Task>> LocalQueries { get; } = [];
+    public List<Func<Consistency, Task>> Queries { get; } = [];
 
     private double Now => time.GetElapsedTime(_startedAt).TotalSeconds;
 
@@ -73,7 +73,7 @@ internal sealed class WriteLoad(TimeProvider time, int valueLength = 8000)
                 List<int> applied = [];
                 var group = node.Groups.Join(GroupKey.FromSecret("rows"), () => new Journal(applied));
                 _writers.Add(async (number, token) => await group.ExecuteAsync($"{number} {_padding}", token));
-                LocalQueries.Add(async () => await group.QueryAsync(default));
+                Queries.Add(async consistency => await group.QueryAsync(default, consistency));
                 _applied ??= applied;
                 _contains ??= applied.Contains;
                 break;

@@ -1,4 +1,5 @@
 using Mosaik.Collections;
+using Mosaik.Groups;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Simulation.Groups;
 using Mosaik.Testing;
@@ -60,14 +61,14 @@ public sealed class LoadSheddingTests : IDisposable
         Assert.Null(load.FindViolation());
     });
 
-    [Fact]
-    public void A_local_query_does_not_wait_for_the_commit_window() => _world.Run(async () =>
+    [Theory, InlineData(Consistency.Weak, 0.01), InlineData(Consistency.Strong, 6)] // a strong query still waits for the link
+    public void A_query_does_not_wait_for_the_commit_window(Consistency consistency, double seconds) => _world.Run(async () =>
     {
         var (load, capacity) = await StartAsync("Group", WriteLoad.Link with { Bandwidth = 200_000 }, valueLength: 1000);
         await load.OfferAsync(0.8 * capacity, seconds: 1, static _ => 60);
         await load.OfferAsync(10 * capacity, seconds: 1, static _ => 60);
-        var query = load.LocalQueries[load.Writers[0]]();
-        await DelayAsync(0.01);
+        var query = load.Queries[load.Writers[0]](consistency);
+        await DelayAsync(seconds);
         Assert.True(query.IsCompletedSuccessfully);
     });
 

@@ -9,8 +9,8 @@ namespace Mosaik.Groups.Driver.Calls;
 /// </summary>
 /// <remarks>
 /// Any thread may add calls. Only the group's loop dequeues and completes them. The loop can also pause commands, for example during a
-/// leadership transfer. A call without commands, such as a query, waits only for the calls ahead of it. A local query does not
-/// wait for the <see cref="CommitWindow"/>.
+/// leadership transfer. A call without commands, such as a query, waits only for the calls ahead of it. A query does not
+/// wait for the <see cref="CommitWindow"/>, because it need not see the commands there, which are unacknowledged.
 /// </remarks>
 internal sealed class CallQueue(int maxCommands, Action wakeLoop)
 {
@@ -37,7 +37,7 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
     private readonly Lock _lock = new();
     private readonly LoadShedder _shedder = new();
     private readonly Queue<GroupCall> _calls = new();
-    private Queue<GroupCall>? _localQueries; // those that overtake the commands behind a limited window
+    private Queue<GroupCall>? _overtakingQueries; // those that arrived while the window was limited
     private Func<OfflineOutcome?, Exception>? _createClosedError;
     private CommitWindow? _window; // null until a sheddable call is submitted
     private long _inFlightCommands;
@@ -67,7 +67,7 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
         lock (_lock)
         {
             _areCommandsPaused = areCommandsPaused;
-            return _localQueries is { Count: > 0 } || (_calls.TryPeek(out var next) && CanDequeue(next));
+            return _overtakingQueries is { Count: > 0 } || (_calls.TryPeek(out var next) && CanDequeue(next));
         }
     }
 
@@ -92,7 +92,7 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
         get
         {
             lock (_lock)
-                return _calls.Count == 0 && _localQueries is not { Count: > 0 };
+                return _calls.Count == 0 && _overtakingQueries is not { Count: > 0 };
         }
     }
 
@@ -130,9 +130,9 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
         {
             closedError = _createClosedError?.Invoke(GetUnsubmittedOutcome(call));
             shouldWake = CanDequeue(call);
-            if (closedError is null && call is LocalQueryCall && _window is { IsLimited: true })
+            if (closedError is null && call is LocalQueryCall or StrongQueryCall && _window is { IsLimited: true })
             {
-                (_localQueries ??= new()).Enqueue(call);
+                (_overtakingQueries ??= new()).Enqueue(call);
             }
             else if (closedError is null)
             {
@@ -154,7 +154,7 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
         {
             var hasSheddableCall = false;
             _areCommandsPaused = areCommandsPaused;
-            while (batch.Count < maxCalls && _localQueries?.TryDequeue(out var query) == true)
+            while (batch.Count < maxCalls && _overtakingQueries?.TryDequeue(out var query) == true)
                 batch.Add(query);
             while (batch.Count < maxCalls && _calls.TryPeek(out var call) && CanDequeue(call))
             {
@@ -212,9 +212,9 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
         lock (_lock)
         {
             _createClosedError ??= createError;
-            queuedCalls = [.. _calls, .. _localQueries ?? []];
+            queuedCalls = [.. _calls, .. _overtakingQueries ?? []];
             _calls.Clear();
-            _localQueries = null;
+            _overtakingQueries = null;
             (_waitingCommands, _waitingBytes) = (0, 0);
         }
 
