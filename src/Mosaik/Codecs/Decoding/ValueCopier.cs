@@ -19,8 +19,13 @@ internal sealed class ValueCopier<T>(ValueCodec<T> codec, JsonTypeInfo<T> contra
     // The first decoding also allocates the serializer's one-time setup.
     private const long SizeCapPerEncodedByte = 1024;
 
+    // After a release has added a member, all older values fail, and each exception costs as much as many decodings.
+    private const int ReadsAfterFailure = 256;
+
     private readonly Lazy<JsonTypeInfo<T>> _completeContract = new(() =>
         new JsonSerializerOptions(contract.Options) { TypeInfoResolver = contract.Options.TypeInfoResolver?.WithAddedModifier(RequireMembers) }.GetTypeInfo<T>());
+
+    private int _readsUntilAttempt; // a race only moves the next attempt
 
     /// <summary>Returns a copier for a type that has a <see cref="RoundTripProof"/>, or null if each read must decode. A scalar is not worth a prototype.</summary>
     public static ValueCopier<T>? Create(ValueCodec<T> codec, JsonTypeInfo<T> contract, DecodedValueCache cache) =>
@@ -37,7 +42,7 @@ internal sealed class ValueCopier<T>(ValueCodec<T> codec, JsonTypeInfo<T> contra
     public bool TryDecode(DecodedSlots item, ReadOnlySpan<byte> json, [MaybeNullWhen(false)] out T value)
     {
         var prototype = item.FindHot(isKey: false) as Prototype;
-        if (prototype is { HasFailed: false })
+        if (prototype is { HasFailed: false } && (_readsUntilAttempt <= 0 || --_readsUntilAttempt <= 0))
         {
             try
             {
@@ -49,6 +54,7 @@ internal sealed class ValueCopier<T>(ValueCodec<T> codec, JsonTypeInfo<T> contra
             catch (Exception error) when (error is not OutOfMemoryException)
             {
                 prototype.HasFailed = true; // usually an older version wrote the value; the ordinary decoding below reports any real error
+                _readsUntilAttempt = ReadsAfterFailure;
             }
         }
 

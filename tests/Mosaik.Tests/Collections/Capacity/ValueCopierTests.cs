@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Mosaik.Caching.Protocol;
 using Mosaik.Codecs.Decoding;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
@@ -59,6 +60,19 @@ public sealed partial class ValueCopierTests
     {
         var read = Store<Holder<List<Stamped>>>("""{"Name":"a","Value":[{"Id":"00000000-0000-0000-0000-000000000001"},{}]}""");
         Assert.Equal(5, Enumerable.Range(0, 5).Select(_ => read().Value![1].Id).Distinct().Count());
+    }
+
+    [Fact]
+    public void Few_of_many_values_that_lack_a_member_are_decoded_in_vain()
+    {
+        var codec = ValueCodec.Create<Counted>(DatumFormat.Json(), default);
+        codec.PrototypeCache = _cache;
+        var copier = codec.Copier;
+        var items = Enumerable.Range(0, 1000).Select(static _ => new CacheEntry([], default, null)).ToList();
+        var createdBefore = Counted.CreatedCount;
+        foreach (var item in Enumerable.Repeat(items, 3).SelectMany(static scan => scan))
+            Assert.True(copier!.TryCopy(item, out _) || copier.TryDecode(item, "{}"u8, out _)); // the type has a copier
+        Assert.InRange(Counted.CreatedCount - createdBefore, 3001, 3020);
     }
 
     [Fact]
@@ -186,6 +200,13 @@ public sealed partial class ValueCopierTests
     public sealed class Stamped
     {
         public Guid Id { get; set; } = Guid.NewGuid();
+    }
+
+    public sealed class Counted
+    {
+        public static int CreatedCount { get; private set; }
+
+        public int Number { get; set; } = ++CreatedCount;
     }
 
     public sealed class WithState
