@@ -187,6 +187,20 @@ public sealed class BackpressureTests : IDisposable
     });
 
     [Fact]
+    public void Disposing_without_a_drain_reports_no_loss_after_a_flush() => Run(async () =>
+    {
+        List<DatumLoss> losses = [];
+        var consumer = (await StartAsync()).Streams.Consume("lines", new ConsumerOptions<Line> { OnLoss = losses.Add });
+        var producer = (await StartAsync()).Streams.Produce("lines", new ProducerOptions<Line> { DrainTimeout = TimeSpan.Zero });
+        await Task.WhenAll(WriteAsync(producer, 10), ReadAsync(consumer, 10));
+        await producer.FlushAsync();
+        await producer.DisposeAsync();
+        await DelayAsync(1);
+        Assert.Empty(losses);
+        Assert.DoesNotContain(_log.Lines, static line => line.Id is 3009 or 3206);
+    });
+
+    [Fact]
     public void A_producer_accepts_no_write_for_a_consumer_that_refuses_its_type() => Run(async () =>
     {
         var json = DatumFormat.Json();

@@ -142,10 +142,11 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         _wake.Set();
     }
 
-    /// <summary>Closes with GracefulShutdown when the producer stops waiting, and tells the consumer that the backlog is discarded.</summary>
+    /// <summary>Closes with GracefulShutdown when the producer stops waiting, and tells the consumer if that discards messages.</summary>
     public void AbortDrain()
     {
-        _link.Connection.Abort(CloseCode.GracefulShutdown, DrainCore.UnfinishedReason);
+        if (_producer.HasUnacknowledged(Backlog))
+            _link.Connection.Abort(CloseCode.GracefulShutdown, DrainCore.UnfinishedReason);
         Close(CloseCode.GracefulShutdown);
     }
 

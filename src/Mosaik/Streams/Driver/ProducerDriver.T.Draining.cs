@@ -13,6 +13,12 @@ internal sealed partial class ProducerDriver<T>
     /// <summary>The longest time for which a closing stream waits, or null to wait while its receivers make progress.</summary>
     private TimeSpan? DrainLimit => _options.DrainTimeout ?? _context.Options.ChosenDrainTimeout;
 
+    internal bool HasUnacknowledged(Backlog backlog)
+    {
+        lock (_lock)
+            return backlog.WaitingCount + backlog.GetUnacknowledged().Count > 0;
+    }
+
     /// <summary>Waits for a task while a receiver makes progress, within the drain timeout and the node's shutdown time. Returns whether it has completed.</summary>
     /// <param name="done">Completes when the receiver has everything.</param>
     /// <param name="getProgress">Returns a number that changes with each progress. It is called without the lock.</param>

@@ -366,7 +366,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             else
                 StreamsLog.ConsumerSilent(_context.Logger, Name, channel.ConsumerId, missedCount);
         }
-        else if (isGivenUp)
+        else if (isGivenUp && missedCount > 0)
         {
             _context.Metrics.RecordUnsentAtClose(Labels, missedCount);
             StreamsLog.DrainTimedOut(_context.Logger, Name, channel.ConsumerId, missedCount);
