@@ -82,6 +82,16 @@ public sealed class BinaryFormTests
     }
 
     [Fact]
+    public void A_large_message_has_enough_bytes_to_account_for_its_objects()
+    {
+        var codec = Create<List<Pair<decimal?, decimal?>>>(int.MaxValue)!; // a list of a plain class
+        var bytes = Encode(codec, [.. Enumerable.Range(0, 5000).Select(static _ => new Pair<decimal?, decimal?>())]);
+        var allocatedBefore = GC.GetAllocatedBytesForCurrentThread();
+        Assert.True(BinaryCodec.IsBinary(bytes) && codec.TryDecode(bytes, out _));
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocatedBefore, 0, 5 * bytes.Length);
+    }
+
+    [Fact]
     public void A_false_count_allocates_no_more_than_the_input_justifies()
     {
         var codec = Create<List<List<Tick>>>()!; // lists of a plain record
@@ -122,7 +132,8 @@ public sealed class BinaryFormTests
 
             // The format never decides whether a message is too large.
             Assert.Equal(text, Encode(Create<T>(Math.Max(text.Length, bytes.Length) - 1)!, value)); // the type has a form
-            Assert.False(binary.TryDecode(bytes.AsSpan(..random.Next(1, bytes.Length)), out _) || binary.TryDecode([.. bytes, 0], out _));
+            var cut = random.Next(1, Math.Max(2, bytes.AsSpan().LastIndexOfAnyExcept((byte)0) + 1)); // before any padding
+            Assert.False(binary.TryDecode(bytes.AsSpan(..cut), out _) || binary.TryDecode([.. bytes, 1], out _));
             bytes[random.Next(1, bytes.Length)] = (byte)random.Next(256);
             Assert.Null(Record.Exception(() => binary.TryDecode(bytes, out _)));
         }

@@ -9,7 +9,7 @@ public sealed class BinaryCallTests
     private const int Count = 1000;
     private static readonly FunctionDefinition<bool[], bool[]> Echo = new("echo");
     private static readonly FunctionDefinition<bool?[], bool?[]> OtherEcho = new("echo");
-    private static readonly bool[] Request = new bool[Count]; // each element has one byte, or six in JSON
+    private static readonly bool[] Request = new bool[Count]; // 3,500 bytes with its padding, or 6,000 in JSON
 
     [Fact]
     public void A_handler_with_another_type_changes_the_format_while_it_serves() => Run(static async world =>
@@ -17,15 +17,15 @@ public sealed class BinaryCallTests
         world.A.Functions.Serve(Echo, static (request, _) => request);
         var caller = world.Client.Functions.Caller(Echo);
         await caller.When.Available();
-        Assert.InRange(await MeasureAsync(), 2 * Count, 3 * Count);
+        Assert.InRange(await MeasureAsync(), 7 * Count, 8 * Count);
 
         var other = world.B.Functions.Serve(OtherEcho, static (request, _) => request);
         await caller.When.Available().AtLeast(2);
-        Assert.InRange(await MeasureAsync(), 7 * Count, 13 * Count);
+        Assert.InRange(await MeasureAsync(), 9 * Count, 13 * Count);
 
         await other.DisposeAsync();
         await world.DelayAsync(1);
-        Assert.InRange(await MeasureAsync(), 2 * Count, 3 * Count);
+        Assert.InRange(await MeasureAsync(), 7 * Count, 8 * Count);
 
         async Task<long> MeasureAsync()
         {
@@ -38,7 +38,7 @@ public sealed class BinaryCallTests
 
     [Theory]
     [InlineData(8 * Count, true)]
-    [InlineData(3 * Count, false)]
+    [InlineData(5 * Count, false)]
     public void A_waiting_call_reaches_a_handler_that_needs_json_if_its_json_fits(int maxMessageBytes, bool fits) => Run(async world =>
     {
         var release = new TaskCompletionSource<bool[]>();

@@ -36,6 +36,10 @@ internal abstract class BinaryCodec(BinaryForm form, int maxBytes)
 /// <inheritdoc/>
 internal sealed class BinaryCodec<T> : BinaryCodec, IDatumCodec<T>
 {
+    // Receivers bound their memory by the bytes of their messages, and a member that is null or 0 has only one byte here. A message is
+    // therefore padded to a fraction of the bound for its JSON, beyond the size that the limits on the number of messages allow for.
+    private const int PaddingDivisor = 12, UnpaddedBytes = 512;
+
     private static readonly Lazy<BinaryForm?> Form = new(FindForm);
 
     private readonly IDatumCodec<T> _json;
@@ -71,7 +75,7 @@ internal sealed class BinaryCodec<T> : BinaryCodec, IDatumCodec<T>
         try
         {
             datum = _read(ref reader);
-            return reader.IsValid() && reader.IsAtEnd;
+            return reader.IsValid() && !reader.Unread.ContainsAnyExcept((byte)0);
         }
         catch (ArgumentException)
         {
@@ -101,7 +105,11 @@ internal sealed class BinaryCodec<T> : BinaryCodec, IDatumCodec<T>
         try
         {
             writer.WriteByte(Marker);
-            return room >= 0 && _write(ref writer, ref room, datum);
+            if (room < 0 || !_write(ref writer, ref room, datum))
+                return false;
+            if ((int)((_maxBytes - room) / PaddingDivisor) - UnpaddedBytes - writer.Position is > 0 and var padding)
+                writer.Take(padding).Clear();
+            return true;
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
