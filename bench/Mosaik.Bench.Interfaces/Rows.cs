@@ -158,11 +158,15 @@ internal static class Rows
         return key => call(handles[key % Cluster.Size], input, key);
     });
 
-    private static Row Read<T>(string name, Func<Cluster, Input, Task<T[]>> open, Func<T, Input, int, object?> read) => Write(name, open, (handle, input, key) =>
+    private static Row Read<T>(string name, Func<Cluster, Input, Task<T[]>> open, Func<T, Input, int, object?> read)
     {
-        Require(read(handle, input, key) is not null);
-        return ValueTask.CompletedTask;
-    }) with { Callers = 1 };
+        var row = Write(name, open, (handle, input, key) =>
+        {
+            Require(read(handle, input, key) is not null);
+            return ValueTask.CompletedTask;
+        });
+        return row with { Callers = 1 };
+    }
 
     /// <summary>Without <paramref name="open"/>, the cache exists only in a host.</summary>
     private static Row[] CacheRows<T>(string name, Func<Network, T>? open, Func<T, Input, int, ValueTask> set, Func<T, Input, int, ValueTask<bool>> get)
