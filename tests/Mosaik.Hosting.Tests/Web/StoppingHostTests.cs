@@ -196,9 +196,10 @@ public sealed class StoppingHostTests
     }
 
     /// <summary>Fires a timer at once if it lasts for a small part of the shutdown timeout, so a service that waits only that long stops too early.</summary>
+    /// <remarks>The limit of the drain consists of two timers of 3/8 of that timeout, which must not fire.</remarks>
     private sealed class SkippingClock : TimeProvider
     {
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            base.CreateTimer(callback, state, dueTime > ShutdownTimeout / 7 && dueTime < ShutdownTimeout / 2 ? TimeSpan.Zero : dueTime, period);
+            base.CreateTimer(callback, state, dueTime > ShutdownTimeout / 7 && dueTime < ShutdownTimeout / 3 ? TimeSpan.Zero : dueTime, period);
     }
 }
