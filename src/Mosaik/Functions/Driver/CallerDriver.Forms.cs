@@ -9,8 +9,8 @@ internal sealed partial class CallerDriver
     /// <summary>Whether every bound handler reads binary requests. Callers read it without the lock, and an outdated value only costs a conversion.</summary>
     public bool SendsBinary { get; private set; }
 
-    /// <summary>Must follow each binding, because any pending call may go to that handler, and its size decides whether it can.</summary>
-    public void ChooseForm()
+    /// <summary>Converts the pending calls at once, because any of them may go to a new handler, and its size decides whether it can.</summary>
+    private void ChooseForm()
     {
         var (signatures, sentBinary) = (_core.Routes.Select(static route => route.Signature).OfType<FunctionSignature>(), SendsBinary);
         SendsBinary = signatures.Any() && signatures.All(codecs.Signature.SharesBinaryForm);

@@ -98,7 +98,6 @@ internal sealed partial class CallerDriver
         var next = TimeSpan.MaxValue;
         foreach (var route in Routes)
             next = TimeMath.Min(next, Update(route, handlers[route.Peer], now));
-        ChooseForm();
         _core.IsWarmingUp = now - _activatedAt < FunctionsContext.TickInterval && _core.Routes.Exists(static route => route.IsNew);
         foreach (var call in _calls.FindAll(call => call.Deadline <= now))
             Expire(call, now);
@@ -140,6 +139,12 @@ internal sealed partial class CallerDriver
         }
     }
 
+    public void Bind(CallerRoute route, FunctionSignature signature, int capacity)
+    {
+        route.OnBound(signature, capacity);
+        ChooseForm();
+    }
+
     public void Unbind(CallerRoute route, string problem, bool isIncompatible = false)
     {
         if (route.Signature is not null || route.IsNew)
@@ -147,6 +152,7 @@ internal sealed partial class CallerDriver
         var session = route.Session;
         session?.Unbind(route);
         route.OnUnbound(problem, isIncompatible, Context.IsSilent(route.Peer), Context.Now);
+        ChooseForm();
         session?.RerouteUnsentCalls(route);
     }
 

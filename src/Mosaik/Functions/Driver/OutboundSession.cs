@@ -183,8 +183,7 @@ internal sealed class OutboundSession(FunctionClient client, PeerEntry peer) : F
             }
             else if (signature is not null && _routes.TryGetValue(id, out route))
             {
-                route.OnBound(signature, count);
-                route.Caller.ChooseForm();
+                route.Caller.Bind(route, signature, count);
                 route.IsInOtherZone = _isInOtherZone;
                 Context.Changed.Set();
             }

@@ -79,8 +79,7 @@ internal static class RustCaller
             if (problem is not null)
                 caller.Unbind(route, problem);
             else if (route is { Session: null, IsAllowed: true })
-                route.OnBound(Signature, MaxLinksPerHandler);
-            caller.ChooseForm();
+                caller.Bind(route, Signature, MaxLinksPerHandler);
         }
 
         context.Changed.Set();
