@@ -50,10 +50,6 @@ internal static class TaskSchedulerExtensions
     /// <param name="body">The method.</param>
     public static void Post(this TaskScheduler scheduler, Func<Task> body) => _ = StartWithoutContext(GetNodeWorkScheduler(scheduler), body);
 
-    /// <summary>Like <see cref="Post"/>, but starts the method behind the pending thread pool work, so that it can serve that work in one batch.</summary>
-    internal static void PostDeferred(this TaskScheduler scheduler, Func<Task> body) =>
-        _ = StartWithoutContext(scheduler == TaskScheduler.Default ? NodeScheduler.Deferring : scheduler, body);
-
     /// <summary>
     /// Starts an async method that runs application code. The method never moves to the standby thread, so thread pool starvation delays
     /// it.

@@ -4,22 +4,19 @@ namespace Mosaik.Waiting;
 /// Schedules a node's internal tasks on the thread pool, in place of <see cref="TaskScheduler.Default"/>. The tasks are marked as
 /// <see cref="NodeWork"/>, so they move to a dedicated thread if the pool is starved.
 /// </summary>
-internal sealed class NodeScheduler(bool preferLocal) : TaskScheduler
+internal sealed class NodeScheduler : TaskScheduler
 {
-    public static NodeScheduler Instance { get; } = new(preferLocal: true);
+    public static NodeScheduler Instance { get; } = new();
 
-    /// <summary>Queues each task behind the work that is pending in the pool's global queue.</summary>
-    public static NodeScheduler Deferring { get; } = new(preferLocal: false);
-
-    protected override void QueueTask(Task task) => new TaskWorkItem(this, task, preferLocal).Queue();
+    protected override void QueueTask(Task task) => new TaskWorkItem(task).Queue();
 
     protected override bool TryExecuteTaskInline(Task task, bool taskWasPreviouslyQueued) => false;
 
     protected override IEnumerable<Task>? GetScheduledTasks() => null;
 
-    private sealed class TaskWorkItem(NodeScheduler scheduler, Task task, bool preferLocal) : IChainableContinuation
+    private sealed class TaskWorkItem(Task task) : IChainableContinuation
     {
-        public void Queue() => new NodeWorkSlot().Post(this, preferLocal);
+        public void Queue() => new NodeWorkSlot().Post(this, preferLocal: true);
 
         /// <summary>The thread pool's entry point. Calls <see cref="Run"/>, and then any continuations chained to this thread.</summary>
         public void Execute() => ContinuationChain.Run(this);
@@ -27,7 +24,7 @@ internal sealed class NodeScheduler(bool preferLocal) : TaskScheduler
         public void Run()
         {
             using var scope = NodeWork.Enter();
-            scheduler.TryExecuteTask(task);
+            Instance.TryExecuteTask(task);
         }
     }
 }

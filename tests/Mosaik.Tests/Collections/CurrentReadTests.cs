@@ -64,7 +64,7 @@ public sealed class CurrentReadTests : IDisposable
     });
 
     [Fact]
-    public void Requests_share_deferred_rounds_that_start_after_they_began_and_allocate_little() => _world.Run(async () =>
+    public void Requests_share_rounds_that_start_after_they_began_and_allocate_little() => _world.Run(async () =>
     {
         var maps = await OpenAsync();
         var barrier = maps[(LeaderOf(maps) + 1) % 3].SharedInstance.ReadBarrier;

@@ -14,7 +14,6 @@ namespace Mosaik.Collections.Driver;
 /// <remarks>
 /// Callers that arrive during a query (a round) share the next query. They cannot use the query in flight, because its result may predate a
 /// write that was acknowledged before their call. On a long path, rounds overlap, so that a caller does not wait for two round trips.
-/// If only new scopes wait for a round, it is deferred: it starts behind the thread pool's pending work, so that the queued requests share it.
 /// </remarks>
 internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsContext context)
 {
@@ -34,7 +33,6 @@ internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsCon
     private readonly Lock _lock = new();
     private Completion<(LogIndex Index, long Number)>? _nextRound;
     private int _runnerCount;
-    private volatile bool _mayDeferNextRound;
     private TimeSpan _lastRoundTime, _mayOverlapAt;
     private long _appliedRound; // the number of a round whose index this replica has applied
     private volatile Outage? _outage;
@@ -55,7 +53,39 @@ internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsCon
         _outage is { } outage && Status.Current is { IsOnline: false } status && status.OnlineTransitionCount == outage.Status.OnlineTransitionCount ? outage : null;
 
     /// <summary>Waits until the local state is current. If the group is online, the timeout is at least the group's query timeout.</summary>
-    public ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken) => WaitAsync(timeout, mayDefer: false, cancellationToken);
+    public async ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        var group = instance.Group;
+        var startedAt = context.Now;
+        var queryTimeout = group.IsOnline ? group.Options.Consensus.QueryTimeout : TimeSpan.Zero;
+        using var deadline = new Deadline(context.TimeProvider, TimeMath.Max(timeout, queryTimeout), "The read", cancellationToken: cancellationToken);
+        try
+        {
+            // These are the steps of ApplyAsync. Calling it would give every current read a second state machine and continuation.
+            var (index, number) = await JoinNextRound(startedAt).WaitAsync(deadline.Token).ConfigureAwait(false);
+            if (!HasApplied(Status.Current, index))
+                await Status.WaitAsync(status => HasApplied(status, index), deadline.Token).ConfigureAwait(false);
+            RecordApplied(number);
+        }
+        catch (OperationCanceledException) when (deadline.IsExpired && group.TimeoutsStartAt > startedAt)
+        {
+            // The group has postponed all timeouts, because its creation is waiting for an unresponsive peer. Start again.
+            await WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is GroupQueryOfflineException<Unit> || (error is OperationCanceledException && deadline.IsExpired))
+        {
+            instance.ThrowIfFailed();
+            var reason = (error as GroupQueryOfflineException<Unit>)?.Reason ?? group.QueryFailureReason;
+            throw new CollectionOfflineException<Unit>(instance.StoreId, default, reason, group.MissingVoters, error);
+        }
+        catch (Exception error) when (error is MosaikException or ObjectDisposedException)
+        {
+            instance.ThrowIfFailed();
+            throw error is GroupTerminatedException termination
+                ? new CollectionClosedException(instance.StoreId, termination)
+                : new CollectionClosedException(instance.StoreId);
+        }
+    }
 
     /// <summary>
     /// Whether a scope that started after the given round must wait before it reads. Closed collections are exempt, and so are those with
@@ -66,16 +96,16 @@ internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsCon
 
     /// <summary>
     /// Waits on behalf of a <see cref="ReadScope"/>, long enough for a failover. After a failed wait, further waits fail immediately until
-    /// the group is online again, so that requests do not pile up during an outage. Only a caller that holds no thread may defer its round.
+    /// the group is online again, so that requests do not pile up during an outage.
     /// </summary>
     /// <returns>The failure, or null.</returns>
-    public async Task<CollectionOfflineException?> TryWaitAsync(bool mayDefer, CancellationToken cancellationToken)
+    public async Task<CollectionOfflineException?> TryWaitAsync(CancellationToken cancellationToken)
     {
         if (CurrentOutage is { } outage)
             return outage.Error;
         try
         {
-            await WaitAsync(ScopeTimeout, mayDefer, cancellationToken).ConfigureAwait(false);
+            await WaitAsync(ScopeTimeout, cancellationToken).ConfigureAwait(false);
             return null;
         }
         catch (CollectionOfflineException error)
@@ -91,7 +121,7 @@ internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsCon
         instance.ThrowIfFailed();
         var failure = _outage is { } outage && context.Now - outage.DetectedAt < BlockingRetryDelay
             ? outage.Error
-            : NodeWork.Block(() => new ValueTask<CollectionOfflineException?>(TryWaitAsync(mayDefer: false, CancellationToken.None)));
+            : NodeWork.Block(() => new ValueTask<CollectionOfflineException?>(TryWaitAsync(CancellationToken.None)));
         if (failure is not null && throwsOnFailure)
             throw new CollectionOfflineException<Unit>(instance.StoreId, default, failure.Reason, instance.Group.MissingVoters, failure) { IsFromReadScope = true };
     }
@@ -127,40 +157,6 @@ internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsCon
     // The index alone is not enough: under Safety.Available, an offline member may have a divergent log with the same indexes.
     private static bool HasApplied(GroupStatus status, LogIndex index) => status.IsOnline && status.Committed.Index >= index;
 
-    private async ValueTask WaitAsync(TimeSpan timeout, bool mayDefer, CancellationToken cancellationToken)
-    {
-        var group = instance.Group;
-        var startedAt = context.Now;
-        var queryTimeout = group.IsOnline ? group.Options.Consensus.QueryTimeout : TimeSpan.Zero;
-        using var deadline = new Deadline(context.TimeProvider, TimeMath.Max(timeout, queryTimeout), "The read", cancellationToken: cancellationToken);
-        try
-        {
-            // These are the steps of ApplyAsync. Calling it would give every current read a second state machine and continuation.
-            var (index, number) = await JoinNextRound(startedAt, mayDefer).WaitAsync(deadline.Token).ConfigureAwait(false);
-            if (!HasApplied(Status.Current, index))
-                await Status.WaitAsync(status => HasApplied(status, index), deadline.Token).ConfigureAwait(false);
-            RecordApplied(number);
-        }
-        catch (OperationCanceledException) when (deadline.IsExpired && group.TimeoutsStartAt > startedAt)
-        {
-            // The group has postponed all timeouts, because its creation is waiting for an unresponsive peer. Start again.
-            await WaitAsync(timeout, mayDefer, cancellationToken).ConfigureAwait(false);
-        }
-        catch (Exception error) when (error is GroupQueryOfflineException<Unit> || (error is OperationCanceledException && deadline.IsExpired))
-        {
-            instance.ThrowIfFailed();
-            var reason = (error as GroupQueryOfflineException<Unit>)?.Reason ?? group.QueryFailureReason;
-            throw new CollectionOfflineException<Unit>(instance.StoreId, default, reason, group.MissingVoters, error);
-        }
-        catch (Exception error) when (error is MosaikException or ObjectDisposedException)
-        {
-            instance.ThrowIfFailed();
-            throw error is GroupTerminatedException termination
-                ? new CollectionClosedException(instance.StoreId, termination)
-                : new CollectionClosedException(instance.StoreId);
-        }
-    }
-
     private async ValueTask ApplyAsync(Completion<(LogIndex Index, long Number)> round, CancellationToken cancellationToken)
     {
         var (index, number) = await round.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -178,19 +174,15 @@ internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsCon
         (_outage, _overdueRound) = (null, null);
     }
 
-    private Completion<(LogIndex Index, long Number)> JoinNextRound(TimeSpan now, bool mayDefer = false)
+    private Completion<(LogIndex Index, long Number)> JoinNextRound(TimeSpan now)
     {
         lock (_lock)
         {
-            _mayDeferNextRound = mayDefer && (_nextRound is null || _mayDeferNextRound);
             if (_runnerCount == 0 || (_runnerCount < MaxRoundsInFlight && now >= _mayOverlapAt))
             {
                 _runnerCount++;
                 _mayOverlapAt = TimeSpan.MaxValue; // until the round starts
-                if (_mayDeferNextRound)
-                    context.Scheduler.PostDeferred(() => RunAsync(startedAt: null));
-                else
-                    context.Scheduler.Post(() => RunAsync(startedAt: null));
+                context.Scheduler.Post(RunAsync);
             }
 
             return _nextRound ??= new(context.Scheduler);
@@ -204,7 +196,7 @@ internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsCon
         lock (_lock)
         {
             (_lastRoundTime, startedAt) = (now - startedAt ?? _lastRoundTime, now);
-            (var round, _nextRound, _mayDeferNextRound) = (_nextRound, null, false);
+            (var round, _nextRound) = (_nextRound, null);
             if (round is null)
             {
                 _runnerCount--;
@@ -226,8 +218,9 @@ internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsCon
 #pragma warning restore MA0100
     }
 
-    private async Task RunAsync(TimeSpan? startedAt)
+    private async Task RunAsync()
     {
+        TimeSpan? startedAt = null;
         while (TakeRound(ref startedAt) is { } round)
         {
             var number = Interlocked.Increment(ref RoundCounter);
@@ -238,12 +231,6 @@ internal sealed partial class ReadBarrier(CollectionInstance instance, GroupsCon
             catch (Exception error) when (error is MosaikException or ObjectDisposedException)
             {
                 round.TrySetException(error);
-            }
-
-            if (_mayDeferNextRound)
-            {
-                context.Scheduler.PostDeferred(() => RunAsync(startedAt));
-                return;
             }
         }
     }

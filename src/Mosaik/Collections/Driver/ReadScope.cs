@@ -108,7 +108,7 @@ internal sealed class ReadScope : IDisposable
         SwitchTo(profile);
         if (profile?.Predict() is not [_, ..] barriers)
             return;
-        await StartWaits(barriers, mayDefer: true, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await StartWaits(barriers, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellationToken.ThrowIfCancellationRequested();
     }
 
@@ -126,7 +126,7 @@ internal sealed class ReadScope : IDisposable
 
     /// <summary>Never throws, because a failed wait must not fail work that turns out to read nothing. A read detects the failure itself.</summary>
     public async Task WaitAsync(ReadBarrier[] barriers, CancellationToken cancellationToken) =>
-        await StartWaits(barriers, mayDefer: false, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await StartWaits(barriers, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>Ends the scope unless it is still retained, also for the tasks and timers that have captured it. Each user calls this once.</summary>
     public void Dispose()
@@ -168,14 +168,14 @@ internal sealed class ReadScope : IDisposable
     }
 
     // Most work reads one database, and then awaits that barrier's own task.
-    private Task StartWaits(ReadBarrier[] barriers, bool mayDefer, CancellationToken cancellationToken)
+    private Task StartWaits(ReadBarrier[] barriers, CancellationToken cancellationToken)
     {
         Task? waits = null;
         foreach (var barrier in barriers)
         {
             if (!barrier.MustWait(DueRound))
                 continue;
-            Task wait = barrier.TryWaitAsync(mayDefer, cancellationToken);
+            Task wait = barrier.TryWaitAsync(cancellationToken);
             waits = waits is null ? wait : Task.WhenAll(waits, wait);
         }
 
