@@ -51,7 +51,8 @@ internal sealed class ToolProcess : IAsyncDisposable
             StandardInputEncoding = Utf8,
             StandardErrorEncoding = Utf8,
         };
-        start.Environment[ToolCall.RustCompatibleVariable] = "true";
+        if (assembly == Tool) // a host warns about this variable, because only the CLI reads it
+            start.Environment[ToolCall.RustCompatibleVariable] = "true";
         foreach (var (name, value) in environment ?? new Dictionary<string, string>())
             start.Environment[name] = value;
         _process = Process.Start(start) ?? throw new InvalidOperationException($"cannot start {assembly}");
