@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net.Security;
+using System.Net.Sockets;
 using Mosaik.Relay.Driver;
 using Mosaik.Relay.Protocol;
 
@@ -40,7 +41,7 @@ internal static class RelayProbe
                 QuicAddressPort = relay.Scheme == Uri.UriSchemeHttps ? RelayServerOptions.DefaultQuicAddressPort : null,
             };
         }
-        catch (HttpRequestException failure)
+        catch (Exception failure) when (failure is HttpRequestException or SocketException) // HttpClient does not wrap an immediate reset
         {
             return new RelayPingResult { Failure = failure.Message };
         }

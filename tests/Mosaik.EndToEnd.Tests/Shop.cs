@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 
 namespace Mosaik.EndToEnd.Tests;
 
@@ -45,7 +46,7 @@ internal sealed class Shop : IAsyncDisposable
             using var response = await _client.GetAsync(UrlOf(replica, "stock/apple"));
             return response.IsSuccessStatusCode ? await response.Content.ReadFromJsonAsync<int>() : null;
         }
-        catch (HttpRequestException)
+        catch (Exception error) when (error is HttpRequestException or SocketException)
         {
             return null;
         }
@@ -73,7 +74,7 @@ internal sealed class Shop : IAsyncDisposable
                     return (await response.Content.ReadFromJsonAsync<Receipt>())!; // both statuses come with a receipt
                 Assert.Equal(HttpStatusCode.ServiceUnavailable, response.StatusCode);
             }
-            catch (HttpRequestException)
+            catch (Exception error) when (error is HttpRequestException or SocketException)
             {
                 // The replica is not running.
             }
@@ -98,7 +99,7 @@ internal sealed class Shop : IAsyncDisposable
             using var response = await _client.GetAsync(UrlOf(replica, path));
             return response.StatusCode;
         }
-        catch (HttpRequestException)
+        catch (Exception error) when (error is HttpRequestException or SocketException)
         {
             return null;
         }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Net.Sockets;
 
 namespace Mosaik.EndToEnd.Tests;
 
@@ -52,7 +53,7 @@ public sealed class TraceTests
                 using var response = await client.SendAsync(order);
                 return response.IsSuccessStatusCode;
             }
-            catch (HttpRequestException)
+            catch (Exception error) when (error is HttpRequestException or SocketException)
             {
                 return false;
             }

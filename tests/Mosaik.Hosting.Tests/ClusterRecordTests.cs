@@ -144,6 +144,19 @@ public sealed class ClusterRecordTests : IDisposable
         Assert.Contains("403", error.Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_reset_connection_to_the_API_server_is_an_error_that_the_node_retries()
+    {
+        using var certificate = CreateCertificate();
+        using var server = new ResettingServer();
+        await File.WriteAllTextAsync(Path.Combine(_root, "token"), "example");
+        await File.WriteAllTextAsync(Path.Combine(_root, "namespace"), "team");
+        await File.WriteAllTextAsync(Path.Combine(_root, "ca.crt"), certificate.ExportCertificatePem());
+        var record = new ConfigMapClusterRecord("shop-cluster-id", server.Url, _root);
+        for (var i = 0; i < ResettingServer.Attempts; i++)
+            await Assert.ThrowsAsync<IOException>(() => record.WriteAsync(First, replaces: false, CancellationToken.None));
+    }
+
     private static bool LacksClusterId(IHost host) =>
         host.Services.GetRequiredService<Network>().Local.Findings.GetFindings().Any(static finding => finding.Code == "cluster-id-missing");
 

@@ -322,6 +322,14 @@ public sealed class RelayServerTests
     }
 
     [Fact]
+    public async Task A_probe_reports_a_reset_connection_without_throwing()
+    {
+        using var server = new ResettingServer();
+        for (var i = 0; i < ResettingServer.Attempts; i++)
+            Assert.NotNull((await RelayProbe.PingAsync(server.Url, ProbeClock)).Failure);
+    }
+
+    [Fact]
     public async Task Wrong_settings_are_explained()
     {
         await using var relay = await RelayServer.StartAsync(Options);

@@ -1,3 +1,5 @@
+using System.Net.Sockets;
+
 namespace Mosaik.EndToEnd.Tests.Deployments;
 
 /// <summary>
@@ -104,7 +106,7 @@ internal sealed class Cluster(Findings findings) : IDisposable
                 return text;
             failure = $"{(int)response.StatusCode} {text}";
         }
-        catch (Exception error) when (error is HttpRequestException or TaskCanceledException)
+        catch (Exception error) when (error is HttpRequestException or SocketException or TaskCanceledException)
         {
             failure = error.Message;
         }

@@ -129,7 +129,7 @@ public sealed class RestoreDrillTests(ITestOutputHelper output) : IDisposable
                 while (await pace.WaitForNextTickAsync())
                     await WriteAsync(kind);
             }
-            catch (HttpRequestException) when (killing.IsCancellationRequested)
+            catch (Exception error) when (error is HttpRequestException or SocketException && killing.IsCancellationRequested)
             {
                 // The outcome of the last write is unknown.
             }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Configuration;
@@ -124,7 +125,7 @@ public sealed class ServiceDiscoveryTests : IAsyncDisposable
             for (var i = 0; i < 6; i++)
                 names.Add(await client.GetStringAsync(new Uri("/", UriKind.Relative)));
         }
-        catch (Exception error) when (error is HttpRequestException or InvalidOperationException) // the latter: no server is known yet
+        catch (Exception error) when (error is HttpRequestException or SocketException or InvalidOperationException) // the latter: no server is known yet
         {
             names.Clear();
         }

@@ -179,7 +179,7 @@ public sealed partial class PrometheusTests
                 Assert.Contains($"producers_active{{network=\"{node.NetworkId:S}\"}} 1", await ReadAsync(at), StringComparison.Ordinal);
                 return;
             }
-            catch (HttpRequestException)
+            catch (Exception error) when (error is HttpRequestException or SocketException)
             {
                 // Nobody listens yet.
             }

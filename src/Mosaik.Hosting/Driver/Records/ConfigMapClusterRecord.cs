@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Http.Headers;
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
@@ -42,7 +43,7 @@ internal sealed class ConfigMapClusterRecord(string name, Uri apiServer, string 
             if (replaces || response.StatusCode != HttpStatusCode.Conflict)
                 response.EnsureSuccessStatusCode();
         }
-        catch (Exception error) when (error is HttpRequestException or UnauthorizedAccessException or CryptographicException or FormatException
+        catch (Exception error) when (error is HttpRequestException or SocketException or UnauthorizedAccessException or CryptographicException or FormatException
             || (error is OperationCanceledException && !cancellationToken.IsCancellationRequested))
         {
             throw new IOException(error.GetBaseException().Message, error);
