@@ -64,7 +64,7 @@ public sealed class CapacityTests(ITestOutputHelper output) : IAsyncDisposable
         var (heap, used) = (await AskAsync(replica, "heap") - empty, await AskAsync(replica, "used"));
         output.WriteLine($"{kind}, {valueBytes} B: {count} items, {(count * valueBytes) >> 20} MiB of values, {used >> 20} MiB accounted, {heap >> 20} MiB of heap");
 
-        // The smallest rows have no array of their own. The quota still counts its header, which a member of an earlier release needs.
+        // The smallest rows have no array of their own. The quota still counts the header of such an array.
         var savedBytes = kind == "table" && valueBytes == 10 ? count * ArrayHeaderBytes : 0;
         Assert.InRange((double)used / (heap + savedBytes), 0.75, 1.25);
     }

@@ -123,7 +123,7 @@ public sealed class TracingTests : IDisposable
     [Fact]
     public void A_command_without_a_shared_trace_context_starts_a_new_trace() => _world.Run(async () =>
     {
-        // One node does not share trace contexts, like nodes of older versions.
+        // One node does not share trace contexts.
         var silent = await _world.Discovery.StartAsync(configure: o => o with { Groups = o.Groups with { SharesTraces = false } });
         Network[] nodes = [silent, .. await _world.StartManyAsync(2)];
         var groups = nodes.Select(n => GroupWorld.Join(n)).ToArray();

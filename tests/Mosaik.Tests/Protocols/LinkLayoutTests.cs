@@ -146,7 +146,7 @@ public sealed class LinkLayoutTests
     private static ValueTask<Mosaik.Networking.Driver.Link> OpenCheckedAsync(ProtocolWorld w) =>
         w.Client.Local.OpenLinkAsync(WireProtocol.CreateCustom(CheckedName, 4096), w.Server.Local.Address, default, default);
 
-    /// <summary>A Postcard codec without a layout, like those of Rust nodes and earlier versions.</summary>
+    /// <summary>A Postcard codec without a layout, like those of Rust nodes.</summary>
     internal sealed class CodecWithoutLayout<T> : IDatumCodec<T>
     {
         private readonly IDatumCodec<T> _postcard = DatumCodec.CreateDefault<T>();

@@ -315,7 +315,7 @@ public sealed class BroadcastTests : IDisposable
         }
     }
 
-    /// <summary>Postcard as Rust nodes and earlier versions send it. A sender with a layout would be refused before its first message.</summary>
+    /// <summary>Postcard as Rust nodes send it. A sender with a layout would be refused before its first message.</summary>
     private sealed class WithoutLayout : IDatumCodec<byte[]>
     {
         public void Encode(byte[] datum, IBufferWriter<byte> writer) => DatumCodec.Postcard<byte[]>().Encode(datum, writer);

@@ -151,7 +151,7 @@ public sealed class TableOutboxTests : IDisposable
         var table = new TableCore(TableLimits.Default);
         var batch = new TableCommand.BatchWithJobs(table.Sessions.CreateCommandNumber(7, 1), [new([], [TableOutbox.CreateWrite("q", 5, [42])])]);
         var ack = new TableCommand.Acknowledge(new OutboxAck("q", new(5, 0), [5], 9, FollowsCursor: true));
-        Assert.Null(TableCommand.Decode(new TableCommand.Batch(batch.Number, batch.Proposals).Encode())); // an older version could not apply the job
+        Assert.Null(TableCommand.Decode(new TableCommand.Batch(batch.Number, batch.Proposals).Encode())); // a plain batch cannot carry a job
         Assert.Equal(("08070100010001030171" + "11050000000000000000000000000000002A" + "000000", "00017105000105" + "02012A"), Apply(batch));
         Assert.Equal(("090171050001050901", "000171050900"), Apply(ack));
 

@@ -22,14 +22,14 @@ public sealed class PlacementPropertyTests
         Gen.ULong.ForAll(static seed => new Fleet(seed, isUniform: false).Converge(), iterations: 1000);
 
     [Fact]
-    public void No_voter_set_recurs_when_leaders_of_both_releases_alternate_and_latencies_change() => Gen.ULong.ForAll(static seed =>
+    public void No_voter_set_recurs_when_leaders_and_latencies_change() => Gen.ULong.ForAll(static seed =>
     {
         var fleet = new Fleet(seed, isUniform: false);
         for (var term = 0; term < 40; term++)
         {
             fleet.ElectAnyVoter();
             var before = fleet.GetCost(fleet.Voters);
-            if (term % 2 == 0 ? fleet.TrySwapAsEarlierRelease() : fleet.TakeStep() is PlacementStep.Swap)
+            if (fleet.TakeStep() is PlacementStep.Swap)
                 Assert.True(fleet.GetCost(fleet.Voters).CompareTo(before) < 0);
         }
     }, iterations: 200);
@@ -130,27 +130,9 @@ public sealed class PlacementPropertyTests
             return step;
         }
 
-        /// <summary>An earlier release gives a vote to a disk, or else to a zone with two voters fewer, and never removes the leader for a zone.</summary>
-        public bool TrySwapAsEarlierRelease()
-        {
-            foreach (var standby in Enumerable.Range(0, _members.Length).Except(Voters))
-            {
-                var worst = Voters.MaxBy(voter => (!_members[voter].HasDisk, voter != _leader, CountInZoneOf(voter)));
-                var isMixed = Voters.Exists(voter => _members[voter].HasDisk != _members[standby].HasDisk);
-                if (isMixed ? !_members[standby].HasDisk : CountInZoneOf(standby) + 1 >= CountInZoneOf(worst))
-                    continue;
-                Voters[Voters.IndexOf(worst)] = standby;
-                return true;
-            }
-
-            return false;
-        }
-
         private int Next(int limit) => (int)_random.NextBelow((ulong)limit);
 
         private int IndexOf(GroupMember id) => Array.FindIndex(_members, member => member.Id == id);
-
-        private int CountInZoneOf(int member) => Voters.Count(voter => _members[voter].Zone == _members[member].Zone);
 
         private TimeSpan GetAckLatency(int from, int to) => TimeSpan.FromMilliseconds(
             _flushMs[to] + (from == to ? 0 : _regions[from] == _regions[to] ? 1 : (_regions[from] + _regions[to]) switch { 1 => 8, 2 => 70, _ => 140 }));

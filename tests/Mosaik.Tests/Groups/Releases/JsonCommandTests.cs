@@ -295,7 +295,7 @@ public sealed class JsonCommandTests : IDisposable
 
     private Task UntilReadyAsync(params Host[] hosts) => World.UntilAsync(() => hosts.All(static host => host.Node.CheckReadiness().IsReady), 90, "the replicas are ready");
 
-    // An earlier library describes the commands without a history, and checks none of them. The fourth host has no vote.
+    // A host in _earlierLibraries stores the schema of its commands without a history, and checks none of them. The fourth host has no vote.
     private async Task<Group<T, Unit, long>> RestartAsync<T>(Host host)
         where T : IAmount
     {
