@@ -15,7 +15,7 @@ internal static class RegressionSeeds
         ("disks", [0x35307]),
         ("disks/memory", [0x3c, 0x2e3]),
         ("disks/voters", [0x3e, 0x1c7]),
-        ("deployments/disasters", [0x2b2, 0x30a, 0x3fb, 0x61b, 0x736]),
+        ("deployments/disasters", [0x2b2, 0x30a, 0x3fb, 0x4a5, 0x61b, 0x736]),
         ("application", [0x29, 0xec, 0x69e]),
         ("application/database", [0xb]),
         ("database", [0xe1a, 0x1dc8]),

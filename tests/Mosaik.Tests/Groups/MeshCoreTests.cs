@@ -58,7 +58,46 @@ public sealed class MeshCoreTests
         Update(7, leader: null);
         Assert.Equal((0, true, TimeSpan.FromSeconds(9)), (_mesh.Omitted.Count, _bonds.IsIncomplete, _mesh.NextDeadline));
         Update(9, leader: null);
-        Assert.Equal((0, false, TimeSpan.MaxValue), (_mesh.IndirectMembers.Length, _bonds.IsIncomplete, _mesh.NextDeadline));
+        Assert.Equal((0, false), (_mesh.IndirectMembers.Length, _bonds.IsIncomplete));
+    }
+
+    [Fact]
+    public void A_standby_that_does_not_answer_the_new_dial_is_expected_as_long_as_one_that_lost_its_bond()
+    {
+        Update(0, _leader);
+        _mesh.WantsAllBonds = true;
+        Update(1, _leader);
+        Update(3, _leader);
+        Assert.Equal((false, true, TimeSpan.FromSeconds(31)), (_bonds.IsIncomplete, _bonds.MayLackStandby, _mesh.NextDeadline));
+        Update(31, _leader);
+        Assert.Equal((false, TimeSpan.MaxValue), (_bonds.MayLackStandby, _mesh.NextDeadline));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void After_the_list_is_emptied_a_member_is_awaited_until_it_has_a_bond_or_has_left(bool hasLeft)
+    {
+        Update(0, _leader);
+        Receive(_leader, new(Term.One, IsComplete: false, [], [Id(2), Id(3), Id(4)]));
+        Update(1, _leader);
+        Assert.Equal((0, Member(3), true), (_mesh.Omitted.Count, Assert.Single(_mesh.IndirectMembers), _bonds.MayLackStandby));
+        if (hasLeft)
+            _mesh.IsDiscovered = static _ => false;
+        else
+            Connect(3);
+        Update(1, _leader);
+        Assert.Equal((false, false), (_bonds.IsIncomplete, _bonds.MayLackStandby));
+    }
+
+    [Fact]
+    public void A_learner_is_not_expected_as_a_standby()
+    {
+        Receive(_leader, new(Term.One, IsComplete: false, [Member(3) with { CanVote = false }], []));
+        Update(0, _leader);
+        _mesh.WantsAllBonds = true;
+        Update(1, _leader);
+        Assert.Equal((true, false), (_bonds.IsIncomplete, _bonds.MayLackStandby));
     }
 
     [Fact]

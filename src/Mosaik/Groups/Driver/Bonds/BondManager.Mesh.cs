@@ -12,6 +12,9 @@ internal sealed partial class BondManager
     /// <summary>The number of other members, including those with which this node omits its bond.</summary>
     public int OtherMemberCount => All.Length + PublicView.IndirectMembers.Length;
 
+    /// <inheritdoc cref="MeshCore.IsDiscovered"/>
+    public Predicate<PeerId> IsDiscovered => field ??= peer => _membershipEvidence.GetValueOrDefault(peer) is { IsMember: true };
+
     public void ApplyMesh(MeshCore mesh)
     {
         if (PublicView.IndirectMembers != mesh.IndirectMembers)

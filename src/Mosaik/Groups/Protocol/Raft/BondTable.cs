@@ -21,6 +21,12 @@ internal sealed class BondTable
     /// </summary>
     public bool IsIncomplete { get; set; }
 
+    /// <summary>
+    /// Whether a standby whose bond was omitted has neither answered the new dial nor left. With a full mesh, a frozen standby would still
+    /// have its bond, or be expected to return.
+    /// </summary>
+    public bool MayLackStandby { get; set; }
+
     /// <summary>Whether any connected member is known to have log entries.</summary>
     public bool AnyHasLog => _bonds.Exists(static bond => bond.HasLog);
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 
@@ -21,17 +22,22 @@ internal sealed class MeshCore(RaftSettings settings, StepContext step, BondTabl
     private static readonly TimeSpan RedialTimeout = TimeSpan.FromSeconds(2);
 
     private readonly SortedDictionary<PeerId, ListedMember> _list = [];
+    private readonly List<(ListedMember Member, TimeSpan Since)> _redialed = []; // formerly omitted members that have no bond yet, oldest first
     private (BondView? Sender, Term Term) _listSource;
     private MemberListPublisher? _publisher;
     private Term _publisherTerm;
     private TimeSpan _listExpiresAt = TimeSpan.MinValue; // MaxValue while this member follows the list's sender
-    private TimeSpan _redialEndsAt = TimeSpan.MinValue;
-    private ImmutableSortedSet<PeerId> _redialed = []; // formerly omitted peers that have no bond yet
+    private TimeSpan _redialDeadline = TimeSpan.MaxValue;
+    private List<ListedMember> _omittedMembers = [];
+    private int _discoveredRedialCount;
     private bool _hasCaughtUp, _hasNewMessage;
     private (bool MayOmit, bool IsCatchingUp, PeerId? Leader, VoterSet? Current, VoterSet? Committed, (int, long) Bonds) _lastInputs;
 
     /// <summary>Whether this member wants the full mesh, for example because the application can read its bonds.</summary>
     public bool WantsAllBonds { get; set; }
+
+    /// <summary>Whether discovery knows a peer as a member of the group. That ends when the peer leaves, but not when it is only frozen.</summary>
+    public Predicate<PeerId> IsDiscovered { get; set; } = static _ => true;
 
     /// <summary>The members that this member must not dial. The instance is replaced only when its content changes.</summary>
     public ImmutableSortedSet<PeerId> Omitted { get; private set; } = [];
@@ -40,8 +46,7 @@ internal sealed class MeshCore(RaftSettings settings, StepContext step, BondTabl
     public ImmutableArray<ListedMember> IndirectMembers { get; private set; } = [];
 
     /// <summary>When <see cref="Update"/> must run even without an input.</summary>
-    public TimeSpan NextDeadline => TimeMath.Min(
-        _lastInputs.MayOmit ? _listExpiresAt : TimeSpan.MaxValue, _redialed.IsEmpty ? TimeSpan.MaxValue : _redialEndsAt);
+    public TimeSpan NextDeadline => TimeMath.Min(_lastInputs.MayOmit ? _listExpiresAt : TimeSpan.MaxValue, _redialDeadline);
 
     // Long enough for an election, and for a newly promoted leader to complete its bonds. An ordinary failover therefore causes no dials.
     private TimeSpan ListLifetime => (2 * settings.ElectionTimeout) + RedialTimeout;
@@ -99,10 +104,11 @@ internal sealed class MeshCore(RaftSettings settings, StepContext step, BondTabl
         _hasCaughtUp |= isInSync;
         var mayOmit = step.Now < _listExpiresAt && _hasCaughtUp && !isLeader && !WantsAllBonds && !HasVote(settings.LocalId);
         var inputs = (mayOmit, isCatchingUp, leader?.Peer, configs.Current, configs.Committed, bonds.Version);
-        var hasWork = mayOmit || !Omitted.IsEmpty || !_redialed.IsEmpty;
-        if (hasWork && (inputs != _lastInputs || _hasNewMessage || step.Now >= NextDeadline))
+        var hasWork = mayOmit || !Omitted.IsEmpty || _redialed.Count > 0;
+        if (hasWork && (inputs != _lastInputs || _hasNewMessage || step.Now >= NextDeadline || CountDiscoveredRedials() != _discoveredRedialCount))
         {
-            SetOmitted(mayOmit ? [.. _list.Values.Where(member => IsOmittable(member, leader)).Select(static member => member.Peer)] : []);
+            SetOmitted(mayOmit ? [.. _list.Values.Where(member => IsOmittable(member, leader))] : []);
+            _discoveredRedialCount = CountDiscoveredRedials();
             CloseSpareBonds(isCatchingUp);
         }
 
@@ -131,22 +137,37 @@ internal sealed class MeshCore(RaftSettings settings, StepContext step, BondTabl
         return false;
     }
 
-    private void SetOmitted(ImmutableSortedSet<PeerId> omitted)
+    private void SetOmitted(List<ListedMember> omittedMembers)
     {
-        var wanted = Omitted.Except(omitted).Where(IsRunningWithoutBond).ToList();
-        var redialed = step.Now < _redialEndsAt ? _redialed.Except(omitted).Where(IsRunningWithoutBond) : [];
-        _redialed = [.. redialed, .. wanted];
-        if (wanted.Count > 0)
-            _redialEndsAt = step.Now + RedialTimeout;
+        ImmutableSortedSet<PeerId> omitted = [.. omittedMembers.Select(static member => member.Peer)];
+        _redialed.AddRange(_omittedMembers.Select(member => (member, step.Now)));
+        _redialed.RemoveAll(entry =>
+            omitted.Contains(entry.Member.Peer) || bonds.Contains(entry.Member.Peer) || step.Now >= entry.Since + KnownMembers.ReconnectTimeout);
+        _redialed.RemoveRange(0, Math.Max(0, _redialed.Count - MemberListMessage.MaxMembers));
+        _omittedMembers = omittedMembers;
         if (!omitted.SetEquals(Omitted))
             Omitted = omitted;
 
-        ImmutableArray<ListedMember> indirect = [.. omitted.Union(_redialed).Where(IsRunningWithoutBond).Select(peer => _list[peer])];
+        // The leader empties the list when the group becomes small, so an empty list does not show that a member has stopped.
+        var awaited = _redialed.Where(entry => step.Now < entry.Since + RedialTimeout).Select(static entry => entry.Member)
+            .Where(member => _list.Count == 0 ? IsDiscovered(member.Peer) : _list.ContainsKey(member.Peer));
+        ImmutableArray<ListedMember> indirect =
+            [.. omittedMembers.Where(member => !bonds.Contains(member.Peer)).Concat(awaited).OrderBy(static member => member.Peer)];
         if (!indirect.AsSpan().SequenceEqual(IndirectMembers.AsSpan()))
             IndirectMembers = indirect;
         bonds.IsIncomplete = !indirect.IsEmpty;
+        bonds.MayLackStandby = _redialed.Exists(entry => entry.Member.CanVote && !HasVote(entry.Member.Peer) && IsDiscovered(entry.Member.Peer));
+        _redialDeadline = _redialed
+            .Select(entry => entry.Since + (step.Now < entry.Since + RedialTimeout ? RedialTimeout : KnownMembers.ReconnectTimeout))
+            .DefaultIfEmpty(TimeSpan.MaxValue).Min();
+    }
 
-        bool IsRunningWithoutBond(PeerId peer) => _list.ContainsKey(peer) && !bonds.Contains(peer);
+    private int CountDiscoveredRedials()
+    {
+        var count = 0;
+        foreach (var (member, _) in _redialed)
+            count += IsDiscovered(member.Peer) ? 1 : 0;
+        return count;
     }
 
     private void CloseSpareBonds(bool isCatchingUp)

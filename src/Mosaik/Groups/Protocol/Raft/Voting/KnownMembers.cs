@@ -13,7 +13,7 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     private const int MaxAbsentMembers = 64;
 
     /// <summary>How long a voter or standby is expected to reconnect after an unannounced disconnect.</summary>
-    private static readonly TimeSpan ReconnectTimeout = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan ReconnectTimeout = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan NotExpected = TimeSpan.MinValue;
 
@@ -50,8 +50,9 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
 
     /// <summary>
     /// Whether a standby recently disconnected without announcing it, for example because of a long process pause, and may still return.
+    /// A standby whose bond was omitted is assumed to have a disk, because the member list does not tell.
     /// </summary>
-    public bool ExpectsStandby(bool requiresDisk) => _absentMembers.Exists(entry =>
+    public bool ExpectsStandby(bool requiresDisk) => bonds.MayLackStandby || _absentMembers.Exists(entry =>
         step.Now < entry.ExpectedUntil && !entry.IsLeaving
         && (!requiresDisk || entry.Record.HasDisk == true) && IsOutsideVoterSet(entry.Record.Member));
 
