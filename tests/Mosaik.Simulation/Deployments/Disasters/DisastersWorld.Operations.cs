@@ -20,6 +20,49 @@ internal sealed partial class DisastersWorld
         _ => RestartAsync(),
     };
 
+    // Some runs end with a sequence that independent draws produce less than once in a thousand runs.
+    private Task EndWithRareOperationAsync() => RandomOf("rare").NextBelow(24) switch
+    {
+        0 => ShrinkDuringPauseAsync(),
+        1 when ClusterId is null && _servers.Count + Plan.Replicas <= MostPods => DeleteOlderHistoryAsync(),
+        _ => Task.CompletedTask,
+    };
+
+    /// <summary>The oldest pods of a large service stop, so their votes move to pods that have omitted their bonds with the paused ones.</summary>
+    private async Task ShrinkDuringPauseAsync()
+    {
+        var histories = Histories;
+        await StartAsync(Create(MostPods - _servers.Count));
+        await SettleAsync(isHarmless: true, histories);
+        var staying = _servers.Where(server => server.Volume is not null || Plan.Volumes == Volumes.None).TakeLast(Plan.Replicas).ToArray();
+        if (staying.Length < Plan.Replicas)
+            return;
+        Note(FaultKind.Scaling, $"scale down from {MostPods} to {NamesOf(staying)} during a pause");
+        await WriteAsync(_servers, 20);
+        var pause = Task.WhenAll(staying.Select(server => server.PauseAsync(_script.Milliseconds(500, 8000))));
+        await RemoveAsync([.. _servers.Except(staying)], crashes: false);
+        await pause;
+        await SettleAsync(isHarmless: true, histories);
+    }
+
+    /// <summary>A green deployment is fenced by the blue one, which is then deleted. The operator must still be offered the green history.</summary>
+    private async Task DeleteOlderHistoryAsync()
+    {
+        var (blue, green) = (_servers.ToArray(), Create(Plan.Replicas));
+        Note(FaultKind.SecondBootstrap, $"{NamesOf(green)} start as a separate service, and outlive {NamesOf(blue)}");
+        ListsOnlyOwnSide = true; // a pod that knows the addresses behind the firewall would wait for them
+        Isolate(green);
+        await StartAsync(green);
+        await WaitForReadinessAsync(green, 12);
+        await WriteAsync(green);
+        Reconnect();
+        for (var end = Now + Deadline; Now < end && green.Any(static server => server.IsReady);)
+            await DelayAsync(ProbePeriod);
+        await RemoveAsync(blue, crashes: false);
+        await StartAsync(Plan.Volumes == Volumes.Mixed ? Replace(blue) : []);
+        await SettleAsync(isHarmless: false, Histories);
+    }
+
     /// <summary>Scales up, down to any number including zero, and back. The pods that stay may be paused while the others stop.</summary>
     private async Task ScaleAsync()
     {

@@ -38,6 +38,9 @@ internal sealed partial class DisastersWorld : NodeWorld
     /// <summary>The pods that the headless service lists.</summary>
     public IReadOnlyList<Server> Servers => _servers;
 
+    /// <summary>Whether the headless service of a pod omits the pods on the other side of the firewall.</summary>
+    public bool ListsOnlyOwnSide { get; private set; }
+
     /// <summary>Every node that has ever run.</summary>
     public Dictionary<PeerId, (string Name, bool HasDisk)> Processes { get; } = [];
 
@@ -92,6 +95,8 @@ internal sealed partial class DisastersWorld : NodeWorld
 
         for (var i = 0; i < Plan.Operations && !IsOver; i++)
             await OperateAsync();
+        if (!IsOver)
+            await EndWithRareOperationAsync();
         IsStopping = true;
     }
 

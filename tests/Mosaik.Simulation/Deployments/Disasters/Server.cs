@@ -51,7 +51,8 @@ internal sealed class Server(DisastersWorld world, int index, NodeDisk? volume)
             ShutdownTimeout = TimeSpan.FromSeconds(20), // as in a host, which has the grace period of its pod
             BindAddresses = [new IPEndPoint(Address, Port)],
             Peers = [$"dns:service:{Port}"],
-            HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. world.Servers.Select(static server => server.Address)]),
+            HostLookup = (_, _) => Task.FromResult<IPAddress[]>(
+                [.. world.Servers.Where(server => !world.ListsOnlyOwnSide || server.IsIsolated == IsIsolated).Select(static server => server.Address)]),
             PortProbe = (at, _) => Task.FromResult(world.Transports.Links.IsBlocked(Address, at.Address) ? world.Plan.FirewallRejects : world.Transports.FindTransport(at) is null),
             Disk = Volume?.Mount(isEmpty: false, _processor.Clock) ?? new(),
             Scheduler = _processor,
