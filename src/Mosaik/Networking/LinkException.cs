@@ -1,3 +1,4 @@
+using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 
 namespace Mosaik.Networking;
@@ -5,6 +6,9 @@ namespace Mosaik.Networking;
 /// <summary>A link to a peer could not be established, was closed, or failed to send or receive a message.</summary>
 public sealed class LinkException : MosaikException
 {
+    /// <summary>The QUIC error code for the TLS alert no_application_protocol (RFC 9001 §8.1).</summary>
+    private const ulong NoApplicationProtocol = 0x178;
+
     internal LinkException(
         LinkPhase phase,
         LinkErrorKind kind,
@@ -49,4 +53,8 @@ public sealed class LinkException : MosaikException
     /// </summary>
     public override bool IsTransient => Kind is LinkErrorKind.Io or LinkErrorKind.UnexpectedClose
         && (RemoteCode is not { } code || code == CloseCode.None || code == CloseCode.Cancelled);
+
+    /// <summary>Whether the peer answered that it serves none of the offered protocols.</summary>
+    internal bool IsProtocolRefused =>
+        InnerException is TransportException { CloseInfo: { Kind: TransportCloseKind.Protocol, Code.Value: NoApplicationProtocol } };
 }

@@ -76,14 +76,14 @@ public sealed class MeshCoreTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void After_the_list_is_emptied_a_member_is_awaited_until_it_has_a_bond_or_has_left(bool hasLeft)
+    public void After_the_list_is_emptied_a_standby_is_expected_until_it_has_a_bond_or_has_left(bool hasLeft)
     {
         Update(0, _leader);
         Receive(_leader, new(Term.One, IsComplete: false, [], [Id(2), Id(3), Id(4)]));
         Update(1, _leader);
-        Assert.Equal((0, Member(3), true), (_mesh.Omitted.Count, Assert.Single(_mesh.IndirectMembers), _bonds.MayLackStandby));
+        Assert.Equal((0, false, true), (_mesh.Omitted.Count, _bonds.IsIncomplete, _bonds.MayLackStandby));
         if (hasLeft)
-            _mesh.IsDiscovered = static _ => false;
+            _mesh.MayBeMember = static _ => false;
         else
             Connect(3);
         Update(1, _leader);

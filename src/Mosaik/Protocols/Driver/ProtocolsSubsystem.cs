@@ -17,9 +17,6 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     /// <summary>The limit on listeners, whose names must all fit in one TLS ALPN list.</summary>
     internal const int MaxListeners = 200;
 
-    /// <summary>The QUIC error code for the TLS alert no_application_protocol (RFC 9001 §8.1).</summary>
-    private const ulong NoApplicationProtocol = 0x178;
-
     /// <summary>
     /// The timeout for exchanging message layouts (schemas). The peer responds only after authorizing this node, which may require a ping
     /// of up to 5 s.
@@ -141,8 +138,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
             var layoutProtocol = layouts is null ? null : WireProtocol.CreateCustom(layouts.Alpn, protocol.MaxInboundPayload);
             return await node.OpenLinkAsync(protocol, peer, layoutProtocol, node.Termination, cancellationToken).ConfigureAwait(false);
         }
-        catch (LinkException e) when (
-            e.InnerException is TransportException { CloseInfo: { Kind: TransportCloseKind.Protocol, Code.Value: NoApplicationProtocol } })
+        catch (LinkException e) when (e.IsProtocolRefused)
         {
             var message =
                 $"{peer.Id:N} does not serve {protocol.Alpn}. Check that its listener has started and uses the same protocol name.";

@@ -25,6 +25,7 @@ internal sealed partial class DisastersWorld
     {
         0 => ShrinkDuringPauseAsync(),
         1 when ClusterId is null && _servers.Count + Plan.Replicas <= MostPods => DeleteOlderHistoryAsync(),
+        2 when Plan.Volumes == Volumes.All => StopLargeServiceAsync(),
         _ => Task.CompletedTask,
     };
 
@@ -43,6 +44,18 @@ internal sealed partial class DisastersWorld
         await RemoveAsync([.. _servers.Except(staying)], crashes: false);
         await pause;
         await SettleAsync(isHarmless: true, histories);
+    }
+
+    /// <summary>The votes move to pods whose signal comes a moment later. Those must not wait for the stopping pods with which they had no bond.</summary>
+    private async Task StopLargeServiceAsync()
+    {
+        await StartAsync(Create(MostPods - _servers.Count));
+        await SettleAsync(isHarmless: true, Histories);
+        Note(FaultKind.Restart, "all pods stop");
+        var began = Now;
+        await RemoveAsync([.. _servers], crashes: false);
+        if (Now - began > TimeSpan.FromSeconds(5))
+            FailWithState("a whole service stops without delay", $"the last pod stopped after {(Now - began).TotalSeconds} s");
     }
 
     /// <summary>A green deployment is fenced by the blue one, which is then deleted. The operator must still be offered the green history.</summary>

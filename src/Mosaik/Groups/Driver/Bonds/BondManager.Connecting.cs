@@ -53,7 +53,9 @@ internal sealed partial class BondManager
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {
-            outcome = DialResult.Failed((error as LinkException)?.RemoteCode, error.Message);
+            // A stopping node serves no protocol.
+            var code = error is LinkException { IsProtocolRefused: true } ? CloseCode.GroupNotFound : (error as LinkException)?.RemoteCode;
+            outcome = DialResult.Failed(code, error.Message);
         }
         finally
         {
@@ -175,7 +177,7 @@ internal sealed partial class BondManager
             {
                 // Another member may have hinted that the peer is a member, but the peer has left. If it rejoins, its own discovery record
                 // will list the group again.
-                evidence.IsHinted = false;
+                (evidence.IsHinted, evidence.HasDeniedMembership) = (false, true);
                 UpdateDialTarget(dial.Peer, evidence, entryChanged: false);
             }
         }

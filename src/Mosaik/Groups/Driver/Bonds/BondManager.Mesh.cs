@@ -12,8 +12,8 @@ internal sealed partial class BondManager
     /// <summary>The number of other members, including those with which this node omits its bond.</summary>
     public int OtherMemberCount => All.Length + PublicView.IndirectMembers.Length;
 
-    /// <inheritdoc cref="MeshCore.IsDiscovered"/>
-    public Predicate<PeerId> IsDiscovered => field ??= peer => _membershipEvidence.GetValueOrDefault(peer) is { IsMember: true };
+    /// <inheritdoc cref="MeshCore.MayBeMember"/>
+    public Predicate<PeerId> MayBeMember => field ??= peer => _membershipEvidence.GetValueOrDefault(peer) is { IsMember: true, HasDeniedMembership: false };
 
     public void ApplyMesh(MeshCore mesh)
     {
@@ -25,8 +25,10 @@ internal sealed partial class BondManager
         _omittedPeers = mesh.Omitted;
         foreach (var peer in changedPeers)
         {
-            if (_membershipEvidence.TryGetValue(peer, out var evidence))
-                UpdateDialTarget(peer, evidence, entryChanged: false);
+            if (!_membershipEvidence.TryGetValue(peer, out var evidence))
+                continue;
+            evidence.HasDeniedMembership = false; // a peer also denies it while it starts
+            UpdateDialTarget(peer, evidence, entryChanged: false);
         }
 
         ExecuteDialTableEffects();

@@ -13,6 +13,9 @@ internal sealed class PeerEvidence
     /// <summary>Whether another member has reported the peer as a member.</summary>
     public bool IsHinted { get; set; }
 
+    /// <summary>Whether the peer answered a dial as a node that does not run the group. A stopping node does so long before its entry changes.</summary>
+    public bool HasDeniedMembership { get; set; }
+
     /// <summary>Whether all ticket validators accept the peer; null until the first validation has completed.</summary>
     public bool? HasValidTickets { get; set; }
 

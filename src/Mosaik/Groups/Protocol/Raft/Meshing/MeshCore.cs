@@ -29,15 +29,15 @@ internal sealed class MeshCore(RaftSettings settings, StepContext step, BondTabl
     private TimeSpan _listExpiresAt = TimeSpan.MinValue; // MaxValue while this member follows the list's sender
     private TimeSpan _redialDeadline = TimeSpan.MaxValue;
     private List<ListedMember> _omittedMembers = [];
-    private int _discoveredRedialCount;
+    private int _expectedCount;
     private bool _hasCaughtUp, _hasNewMessage;
     private (bool MayOmit, bool IsCatchingUp, PeerId? Leader, VoterSet? Current, VoterSet? Committed, (int, long) Bonds) _lastInputs;
 
     /// <summary>Whether this member wants the full mesh, for example because the application can read its bonds.</summary>
     public bool WantsAllBonds { get; set; }
 
-    /// <summary>Whether discovery knows a peer as a member of the group. That ends when the peer leaves, but not when it is only frozen.</summary>
-    public Predicate<PeerId> IsDiscovered { get; set; } = static _ => true;
+    /// <summary>False for a peer that has left the group, or has refused a dial because it is stopping. A frozen peer does neither.</summary>
+    public Predicate<PeerId> MayBeMember { get; set; } = static _ => true;
 
     /// <summary>The members that this member must not dial. The instance is replaced only when its content changes.</summary>
     public ImmutableSortedSet<PeerId> Omitted { get; private set; } = [];
@@ -105,10 +105,10 @@ internal sealed class MeshCore(RaftSettings settings, StepContext step, BondTabl
         var mayOmit = step.Now < _listExpiresAt && _hasCaughtUp && !isLeader && !WantsAllBonds && !HasVote(settings.LocalId);
         var inputs = (mayOmit, isCatchingUp, leader?.Peer, configs.Current, configs.Committed, bonds.Version);
         var hasWork = mayOmit || !Omitted.IsEmpty || _redialed.Count > 0;
-        if (hasWork && (inputs != _lastInputs || _hasNewMessage || step.Now >= NextDeadline || CountDiscoveredRedials() != _discoveredRedialCount))
+        if (hasWork && (inputs != _lastInputs || _hasNewMessage || step.Now >= NextDeadline || CountExpectedMembers() != _expectedCount))
         {
             SetOmitted(mayOmit ? [.. _list.Values.Where(member => IsOmittable(member, leader))] : []);
-            _discoveredRedialCount = CountDiscoveredRedials();
+            _expectedCount = CountExpectedMembers();
             CloseSpareBonds(isCatchingUp);
         }
 
@@ -148,25 +148,26 @@ internal sealed class MeshCore(RaftSettings settings, StepContext step, BondTabl
         if (!omitted.SetEquals(Omitted))
             Omitted = omitted;
 
-        // The leader empties the list when the group becomes small, so an empty list does not show that a member has stopped.
-        var awaited = _redialed.Where(entry => step.Now < entry.Since + RedialTimeout).Select(static entry => entry.Member)
-            .Where(member => _list.Count == 0 ? IsDiscovered(member.Peer) : _list.ContainsKey(member.Peer));
+        var awaited = _redialed.Where(entry => step.Now < entry.Since + RedialTimeout && _list.ContainsKey(entry.Member.Peer))
+            .Select(static entry => entry.Member);
         ImmutableArray<ListedMember> indirect =
             [.. omittedMembers.Where(member => !bonds.Contains(member.Peer)).Concat(awaited).OrderBy(static member => member.Peer)];
         if (!indirect.AsSpan().SequenceEqual(IndirectMembers.AsSpan()))
             IndirectMembers = indirect;
         bonds.IsIncomplete = !indirect.IsEmpty;
-        bonds.MayLackStandby = _redialed.Exists(entry => entry.Member.CanVote && !HasVote(entry.Member.Peer) && IsDiscovered(entry.Member.Peer));
+
+        // The list cannot show that a standby has stopped, because the leader also empties it when the group becomes small.
+        bonds.MayLackStandby = _redialed.Exists(entry => entry.Member.CanVote && MayBeMember(entry.Member.Peer));
         _redialDeadline = _redialed
             .Select(entry => entry.Since + (step.Now < entry.Since + RedialTimeout ? RedialTimeout : KnownMembers.ReconnectTimeout))
             .DefaultIfEmpty(TimeSpan.MaxValue).Min();
     }
 
-    private int CountDiscoveredRedials()
+    private int CountExpectedMembers()
     {
         var count = 0;
         foreach (var (member, _) in _redialed)
-            count += IsDiscovered(member.Peer) ? 1 : 0;
+            count += MayBeMember(member.Peer) ? 1 : 0;
         return count;
     }
 
