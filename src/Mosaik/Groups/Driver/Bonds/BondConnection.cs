@@ -265,6 +265,7 @@ internal sealed partial class BondConnection
         {
             // This must run even after a failure, because leaving the group waits for every bond to report that it is closed.
             FinalCloseCode = info.RemoteCode ?? _link.Receiver.State.LocalCloseCode ?? CloseCode.None;
+            HasDeparted |= info.RemoteCode == CloseCode.GroupNotFound; // the peer left before it had read the handshake's response
             _departureAcknowledged.TrySetResult();
             var isHandledByOwner = await _owner.OnClosedAsync(this).ConfigureAwait(false);
             if (!isHandledByOwner) // the group's loop has stopped

@@ -185,6 +185,9 @@ internal sealed partial class BondManager
     /// <summary>Sends a Departure message on every bond, and stops creating bonds.</summary>
     public Task DepartAsync(CancellationToken cancellationToken)
     {
+        // The peer may have accepted a dial already. This code tells it that the bond ends with a departure, so that it awaits no return.
+        foreach (var dial in _dials.Values.ToArray())
+            dial.Abort(CloseCode.GroupNotFound);
         BeginStop();
         return Task.WhenAll(All.ToArray().Select(b => b.DepartAsync(cancellationToken)));
     }
