@@ -1,3 +1,4 @@
+using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Mosaik.Collections;
@@ -44,7 +45,7 @@ internal static class SoakReplica
             {
                 GC.Collect();
                 GC.WaitForPendingFinalizers();
-                Console.WriteLine($"{Volatile.Read(ref operations)} {GC.GetTotalMemory(forceFullCollection: true)}");
+                Console.WriteLine($"{Volatile.Read(ref operations)} {GC.GetTotalMemory(forceFullCollection: true) - GetFreeQuicBufferBytes(network)}");
             }
         }
 
@@ -74,6 +75,16 @@ internal static class SoakReplica
             await foreach (var message in news)
                 _ = store.Orders.Find((int)(message.Datum % Keys));
         }
+    }
+
+    // This pool follows the largest recent burst, so it varies by several megabytes from one minute to the next. BlockPoolTests checks that it shrinks.
+    private static int GetFreeQuicBufferBytes(Network network)
+    {
+        const BindingFlags Flags = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
+        string[] path = ["_transport", "_endpoint", "_driver", "_core", "_settings", "Connection", "Buffers", "_retainedBytes"];
+        return (int)path.Aggregate<string, object>(network, static (owner, name) =>
+            owner.GetType().GetField(name, Flags)?.GetValue(owner) ?? owner.GetType().GetProperty(name, Flags)?.GetValue(owner)
+            ?? throw new MissingMemberException(owner.GetType().Name, name));
     }
 
     internal sealed record Order(int Customer, string Note);
