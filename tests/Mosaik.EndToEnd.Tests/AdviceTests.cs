@@ -34,7 +34,9 @@ public sealed partial class AdviceTests
         var commands = RemovalRegex().Matches(status.Output).Select(static match => match.Groups["command"].Value).ToList();
         Assert.Equal(groups.Length, commands.Count);
 
-        await RunShellAsync(string.Join('\n', ["mosaik() { dotnet \"$0\" \"$@\"; }", .. commands.Where(static command => !command.Contains(" Billing ", StringComparison.Ordinal))]));
+        // A starting process can need more than the default wait of 15 s on a busy machine. The option must precede the advice's "--".
+        const string Function = """mosaik() { noun=$1 verb=$2 && shift 2 && dotnet "$0" "$noun" "$verb" --wait 300s "$@"; }""";
+        await RunShellAsync(string.Join('\n', [Function, .. commands.Where(static command => !command.Contains(" Billing ", StringComparison.Ordinal))]));
         await queue.EnqueueAsync(2); // the node has applied the removals when this later write returns
         Assert.Equal(["Billing"], queue.GetStatistics().ConsumerGroups.Where(static group => group.Waiting == 2).Select(static group => group.Name), StringComparer.Ordinal);
     }
