@@ -157,9 +157,10 @@ readme_command() {
 slowest=('*.WebServiceTests.*' '*.StockServiceTests.Replicas_are_replaced_*' '*.CaptureTests.*' '*.SlowLinkOverloadTests.*')
 
 # slow_tests FILTER: runs the slowest tests, or all other slow tests. A project without such tests exits with code 8.
+# The reports in the log directory give the duration of each test.
 slow_tests() {
     eng/lib/isolate-network env -C "$checked" dotnet test --test-modules 'artifacts/bin/*.Tests/checked/*.Tests.dll' \
-        --filter-trait Category=Slow "$1" "${slowest[@]}" --ignore-exit-code 8
+        --filter-trait Category=Slow "$1" "${slowest[@]}" --ignore-exit-code 8 --report-xunit-xml --results-directory "$logs/reports"
 }
 
 # Only this step needs the control plane, so the usual run does not install it.

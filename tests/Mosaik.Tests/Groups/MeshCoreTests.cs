@@ -58,7 +58,7 @@ public sealed class MeshCoreTests
         Update(7, leader: null);
         Assert.Equal((0, true, TimeSpan.FromSeconds(9)), (_mesh.Omitted.Count, _bonds.IsIncomplete, _mesh.NextDeadline));
         Update(9, leader: null);
-        Assert.Equal((0, false), (_mesh.IndirectMembers.Length, _bonds.IsIncomplete));
+        Assert.Equal((0, false, TimeSpan.FromSeconds(37)), (_mesh.IndirectMembers.Length, _bonds.IsIncomplete, _mesh.NextDeadline));
     }
 
     [Fact]

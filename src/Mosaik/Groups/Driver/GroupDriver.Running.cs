@@ -137,6 +137,7 @@ internal sealed partial class GroupDriver
             else if (start == TakeoverStart.Discard && Gate?.Claim is { } claim)
                 DiscardState(new HistoryDiscard(_context.LocalId, claim.Id, claim.HasWrites, AwaitsData: false));
             _core = new RaftCore(settings, _components.Log, _components.Machine, _context.Random, _components.Sync);
+            _core.Mesh.MayBeMember = _bonds.MayBeMember;
             _calls.Attach(_core, _effects.Current, keepsHistory: start == TakeoverStart.Continue);
             BackupPort?.Attach(_core);
             _retainedLogBudget.Enforce(_core);

@@ -75,7 +75,6 @@ internal sealed partial class GroupDriver
         CheckStage(Stage.Append);
         var previousLastIndex = _core.LogPosition.Index;
         _core.Mesh.WantsAllBonds = !IsBuiltInMachine || Volatile.Read(ref _repairCount) > 0; // applications use Group.Bonds as a member list
-        _core.Mesh.MayBeMember = _bonds.MayBeMember;
         _core.Flush(_context.Now, _effects.Current, hasMoreCommands: CallQueue.HasPendingCommand);
         _hasBacklog = _core.HasBacklog;
         _bonds.ApplyMesh(_core.Mesh);

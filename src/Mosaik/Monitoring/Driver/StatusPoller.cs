@@ -19,7 +19,7 @@ internal sealed class StatusPoller(
     LocalNode node, PeerId peer, PollTiming timing, Func<StatusRequest> createRequest, Action<NodeFigures> onReport) : IDisposable
 {
     // QUIC error codes. The last two are TLS alerts.
-    private const ulong ConnectionRefused = 0x02, BadCertificate = 0x12a, NoApplicationProtocol = 0x178;
+    private const ulong ConnectionRefused = 0x02, BadCertificate = 0x12a;
 
     private static readonly TimeSpan ShortRetryDelay = TimeSpan.FromMilliseconds(500), LongRetryDelay = TimeSpan.FromSeconds(5);
 
@@ -144,8 +144,7 @@ internal sealed class StatusPoller(
                 }
             }
         }
-        catch (MosaikException error) when (
-            FindProtocolError(error)?.Code.Value == NoApplicationProtocol || error is LinkException { Kind: LinkErrorKind.Decode })
+        catch (LinkException error) when (error.IsProtocolRefused || error.Kind == LinkErrorKind.Decode)
         {
             // The peer is reachable, but does not offer the status protocol or sent a report that cannot be decoded.
             OnResponse(hasNoStatus: true, node.PathTo(peer), node.TryGetRtt(peer));

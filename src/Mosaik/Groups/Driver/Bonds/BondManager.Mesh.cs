@@ -13,7 +13,7 @@ internal sealed partial class BondManager
     public int OtherMemberCount => All.Length + PublicView.IndirectMembers.Length;
 
     /// <inheritdoc cref="MeshCore.MayBeMember"/>
-    public Predicate<PeerId> MayBeMember => field ??= peer => _membershipEvidence.GetValueOrDefault(peer) is { IsMember: true, HasDeniedMembership: false };
+    public bool MayBeMember(PeerId peer) => _membershipEvidence.GetValueOrDefault(peer) is { IsMember: true, HasDeniedMembership: false };
 
     public void ApplyMesh(MeshCore mesh)
     {

@@ -29,7 +29,6 @@ internal sealed class MeshCore(RaftSettings settings, StepContext step, BondTabl
     private TimeSpan _listExpiresAt = TimeSpan.MinValue; // MaxValue while this member follows the list's sender
     private TimeSpan _redialDeadline = TimeSpan.MaxValue;
     private List<ListedMember> _omittedMembers = [];
-    private int _expectedCount;
     private bool _hasCaughtUp, _hasNewMessage;
     private (bool MayOmit, bool IsCatchingUp, PeerId? Leader, VoterSet? Current, VoterSet? Committed, (int, long) Bonds) _lastInputs;
 
@@ -105,14 +104,14 @@ internal sealed class MeshCore(RaftSettings settings, StepContext step, BondTabl
         var mayOmit = step.Now < _listExpiresAt && _hasCaughtUp && !isLeader && !WantsAllBonds && !HasVote(settings.LocalId);
         var inputs = (mayOmit, isCatchingUp, leader?.Peer, configs.Current, configs.Committed, bonds.Version);
         var hasWork = mayOmit || !Omitted.IsEmpty || _redialed.Count > 0;
-        if (hasWork && (inputs != _lastInputs || _hasNewMessage || step.Now >= NextDeadline || CountExpectedMembers() != _expectedCount))
+        if (hasWork && (inputs != _lastInputs || _hasNewMessage || step.Now >= NextDeadline))
         {
             SetOmitted(mayOmit ? [.. _list.Values.Where(member => IsOmittable(member, leader))] : []);
-            _expectedCount = CountExpectedMembers();
             CloseSpareBonds(isCatchingUp);
         }
 
         (_lastInputs, _hasNewMessage) = (inputs, false);
+        bonds.MayLackStandby = ExpectsRedialedStandby();
 
         // A list without the members that are still reconnecting would make all followers dial those members.
         if (isLeader && !bonds.IsIncomplete)
@@ -155,20 +154,21 @@ internal sealed class MeshCore(RaftSettings settings, StepContext step, BondTabl
         if (!indirect.AsSpan().SequenceEqual(IndirectMembers.AsSpan()))
             IndirectMembers = indirect;
         bonds.IsIncomplete = !indirect.IsEmpty;
-
-        // The list cannot show that a standby has stopped, because the leader also empties it when the group becomes small.
-        bonds.MayLackStandby = _redialed.Exists(entry => entry.Member.CanVote && MayBeMember(entry.Member.Peer));
         _redialDeadline = _redialed
             .Select(entry => entry.Since + (step.Now < entry.Since + RedialTimeout ? RedialTimeout : KnownMembers.ReconnectTimeout))
             .DefaultIfEmpty(TimeSpan.MaxValue).Min();
     }
 
-    private int CountExpectedMembers()
+    // The list cannot show that a standby has stopped, because the leader also empties it when the group becomes small.
+    private bool ExpectsRedialedStandby()
     {
-        var count = 0;
         foreach (var (member, _) in _redialed)
-            count += MayBeMember(member.Peer) ? 1 : 0;
-        return count;
+        {
+            if (member.CanVote && MayBeMember(member.Peer))
+                return true;
+        }
+
+        return false;
     }
 
     private void CloseSpareBonds(bool isCatchingUp)
