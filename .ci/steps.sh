@@ -27,7 +27,6 @@ step      slow-tests         clusters,mixed  tree    clone,checked-build,release
 step      compat             clusters    code    clone,release,released-builds  'eng/compat nodes'
 step      deployments        clusters    code    clone,release            'eng/scenarios/deployments --short'
 step      object-stores      clusters    code    clone,release            'eng/scenarios/backup-stores 0'
-step      tutorials          clusters    tree    clone,demo,release       'eng/scenarios/tutorials "$home"'
 step      interop            mixed       code    clone,release            eng/interop/run
 step      alerts             mixed       tree    clone,tools              eng/scenarios/alerts
 step      prometheus         mixed       tree    clone,tools,release      eng/scenarios/prometheus
@@ -43,6 +42,7 @@ long_step large-cases        mixed       code    clone,analyzers          large_
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
 long_step packages           build       tree    clone,release            eng/scenarios/install-packages
 long_step site               build       tree    clone,release            'nice eng/docs/site'
+long_step tutorials          clusters    tree    clone,demo,release       'eng/scenarios/tutorials "$home"'
 long_step slowest-tests      clusters    code    clone,checked-build,release  'slow_tests --filter-method'
 long_step store-drills       clusters    code    clone,release            eng/scenarios/backup-stores
 long_step twelve-replicas    clusters    code    clone,release,released-builds  'eng/compat fleet'
@@ -154,7 +154,12 @@ readme_command() {
 }
 
 # Each of these tests takes over a minute, and a shorter check in the usual run covers the same feature.
-slowest=('*.WebServiceTests.*' '*.StockServiceTests.Replicas_are_replaced_*' '*.CaptureTests.*' '*.SlowLinkOverloadTests.*')
+slowest=(
+    '*.WebServiceTests.*' '*.StockServiceTests.Replicas_are_replaced_*' '*.CaptureTests.*' '*.SlowLinkOverloadTests.*' '*.ManyCollectionsTests.*'
+    '*.PartitionHealingTests.Every_subsystem_works_*' '*.OutageTests.A_slow_link_*' '*.KilledMemberTests.*' '*.OutboxModelTests.*' '*.RestoreDrillTests.*'
+    '*.KilledLeaderTests.Acknowledged_writes_*' '*.MachineDirectoryTests.No_acknowledged_write_*' '*.CapacityTests.A_full_cluster_survives_*'
+    '*.SampleTests.Every_recipe_*'
+)
 
 # slow_tests FILTER: runs the slowest tests, or all other slow tests. A project without such tests exits with code 8.
 # The reports in the log directory give the duration of each test.
