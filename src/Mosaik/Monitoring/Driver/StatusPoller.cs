@@ -18,7 +18,7 @@ namespace Mosaik.Monitoring.Driver;
 internal sealed class StatusPoller(
     LocalNode node, PeerId peer, PollTiming timing, Func<StatusRequest> createRequest, Action<NodeFigures> onReport) : IDisposable
 {
-    // QUIC error codes. The last two are TLS alerts.
+    // QUIC error codes. The second one is a TLS alert.
     private const ulong ConnectionRefused = 0x02, BadCertificate = 0x12a;
 
     private static readonly TimeSpan ShortRetryDelay = TimeSpan.FromMilliseconds(500), LongRetryDelay = TimeSpan.FromSeconds(5);
