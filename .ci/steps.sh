@@ -1,7 +1,7 @@
 # The steps of .ci/run.
 #
 # LANE    A lane runs one step at a time, in this order. Clusters under load cost more in total when they slow each other down, so they share a
-#         lane, and the slow tests take two. "background" has the lowest priority, so it uses the cores while other steps wait.
+#         lane, and the cluster tests take two. "background" has the lowest priority, so it uses the cores while other steps wait.
 #         A step in "alone" measures time or needs the end of the run, so nothing runs beside it.
 # INPUTS  The committed files whose change makes --resume repeat the step: "tree" is all of them, and "code" is all but docs/ and the pages in the root.
 #         A step with "none" is always repeated.
@@ -23,7 +23,7 @@ step      scripts            build       tree    clone                    'nice 
 step      lock-files         build       code    clone,restore            'nice eng/platforms/sdks'
 step      counts             background  code    clone,checked-build      eng/counts
 step      simulation         background  code    clone,checked-build      eng/simulate
-step      slow-tests         clusters,mixed  tree    clone,checked-build,release  'slow_tests --filter-not-method'
+step      slow-tests         mixed       tree    clone,checked-build,release  'slow_tests --filter-not-method'
 step      compat             clusters    code    clone,release,released-builds  'eng/compat nodes'
 step      deployments        clusters    code    clone,release            'eng/scenarios/deployments --short'
 step      object-stores      clusters    code    clone,release            'eng/scenarios/backup-stores 0'
@@ -31,9 +31,8 @@ step      interop            mixed       code    clone,release            eng/in
 step      alerts             mixed       tree    clone,tools              eng/scenarios/alerts
 step      prometheus         mixed       tree    clone,tools,release      eng/scenarios/prometheus
 step      documented-programs mixed      tree    clone,release            'eng/compat programs'
-step      workloads          mixed       code    clone,analyzers,released-builds  'eng/compat workloads'
 long_step mutant-build       build       code    clone,analyzers          'rm -rf "$MOSAIK_PLANTED" && nice eng/mutation/build "$MOSAIK_PLANTED"'
-long_step all-workloads      mixed       code    clone,analyzers,released-builds  'eng/compat workloads --all'
+long_step workloads          mixed       code    clone,analyzers,released-builds  'eng/compat workloads --all'
 long_step workload-noise     mixed       code    clone,released-builds    'eng/compat workloads --all --candidate latest'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,checked-build      eng/soak
@@ -43,7 +42,7 @@ long_step native             build       code    clone,restore            'nice 
 long_step packages           build       tree    clone,release            eng/scenarios/install-packages
 long_step site               build       tree    clone,release            'nice eng/docs/site'
 long_step tutorials          clusters    tree    clone,demo,release       'eng/scenarios/tutorials "$home"'
-long_step slowest-tests      clusters    code    clone,checked-build,release  'slow_tests --filter-method'
+long_step cluster-tests      clusters,mixed  tree    clone,checked-build,release  'slow_tests --filter-method'
 long_step store-drills       clusters    code    clone,release            eng/scenarios/backup-stores
 long_step twelve-replicas    clusters    code    clone,release,released-builds  'eng/compat fleet'
 long_step contended-rollout  clusters    code    clone,release,released-builds  'eng/compat contention'
@@ -153,19 +152,14 @@ readme_command() {
     as_user sh -c "${lines[$1 - 1]}"
 }
 
-# Each of these tests takes over a minute, and a shorter check in the usual run covers the same feature.
-slowest=(
-    '*.WebServiceTests.*' '*.StockServiceTests.Replicas_are_replaced_*' '*.CaptureTests.*' '*.SlowLinkOverloadTests.*' '*.ManyCollectionsTests.*'
-    '*.PartitionHealingTests.Every_subsystem_works_*' '*.OutageTests.A_slow_link_*' '*.KilledMemberTests.*' '*.OutboxModelTests.*' '*.RestoreDrillTests.*'
-    '*.KilledLeaderTests.Acknowledged_writes_*' '*.MachineDirectoryTests.No_acknowledged_write_*' '*.CapacityTests.A_full_cluster_survives_*'
-    '*.SampleTests.Every_recipe_*'
-)
+# The slow tests of these four projects start clusters, and need 25 minutes on a slow host. The usual run has no time for them.
+cluster_tests=('Mosaik.Tests.*' 'Mosaik.EndToEnd.Tests.*' 'Mosaik.Hosting.Tests.*' 'Mosaik.Integrations.Tests.*')
 
-# slow_tests FILTER: runs the slowest tests, or all other slow tests. A project without such tests exits with code 8.
+# slow_tests FILTER: runs the slow tests of those projects, or of all others. A project without such tests exits with code 8.
 # The reports in the log directory give the duration of each test.
 slow_tests() {
     eng/lib/isolate-network env -C "$checked" dotnet test --test-modules 'artifacts/bin/*.Tests/checked/*.Tests.dll' \
-        --filter-trait Category=Slow "$1" "${slowest[@]}" --ignore-exit-code 8 --report-xunit-xml --results-directory "$logs/reports"
+        --filter-trait Category=Slow "$1" "${cluster_tests[@]}" --ignore-exit-code 8 --report-xunit-xml --results-directory "$logs/reports"
 }
 
 # Only this step needs the control plane, so the usual run does not install it.

@@ -22,7 +22,7 @@ compile_workloads() {
 }
 
 part_workloads() {
-    local seeds=$gate_seeds kind=all candidate=today builds=() name
+    local seeds=$default_seeds kind=all candidate=today builds=() name
     while [ $# -gt 0 ]; do
         case $1 in
             --all) seeds=0-499 ;;
