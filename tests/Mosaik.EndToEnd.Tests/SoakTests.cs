@@ -16,7 +16,6 @@ public sealed class SoakTests : IAsyncDisposable
     private const int Compactions = 5;
     private const long AllowedGrowth = 512 << 10;
 
-    // The first phase outlasts the time for which nodes remember departed peers, finished calls and events.
     private static readonly TimeSpan Phase = TimeSpan.FromMinutes(10);
 
     private readonly int _port = FreePorts.Udp(3);
@@ -38,6 +37,10 @@ public sealed class SoakTests : IAsyncDisposable
     public async Task The_live_heap_levels_off()
     {
         _replicas.AddRange(Enumerable.Range(1, 3).Select(Start));
+
+        // A node probes its last 64 missing peers, which crash here within eleven minutes, and remembers each outage for ten more minutes.
+        // The outages therefore need about two phases to reach their steady number.
+        await RunPhaseAsync();
         await RunPhaseAsync();
         var earlier = await RunPhaseAsync();
         var later = await RunPhaseAsync();
