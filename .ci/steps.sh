@@ -23,7 +23,8 @@ step      scripts            build       tree    clone                    'nice 
 step      lock-files         build       code    clone,restore            'nice eng/platforms/sdks'
 step      counts             background  code    clone,checked-build      eng/counts
 step      simulation         background  code    clone,checked-build      eng/simulate
-step      slow-tests         mixed       tree    clone,checked-build,release  'slow_tests --filter-not-method'
+step      slow-tests         mixed       tree    clone,checked-build,release  'slow_tests --filter-not-method "${cluster_tests[@]}"'
+step      released-data      mixed       code    clone,checked-build,release  'slow_tests --filter-class "*.FrozenCliTests"'
 step      compat             clusters    code    clone,release,released-builds  'eng/compat nodes'
 step      deployments        clusters    code    clone,release            'eng/scenarios/deployments --short'
 step      object-stores      clusters    code    clone,release            'eng/scenarios/backup-stores 0'
@@ -42,7 +43,7 @@ long_step native             build       code    clone,restore            'nice 
 long_step packages           build       tree    clone,release            eng/scenarios/install-packages
 long_step site               build       tree    clone,release            'nice eng/docs/site'
 long_step tutorials          clusters    tree    clone,demo,release       'eng/scenarios/tutorials "$home"'
-long_step cluster-tests      clusters,mixed  tree    clone,checked-build,release  'slow_tests --filter-method'
+long_step cluster-tests      clusters,mixed  tree    clone,checked-build,release  'slow_tests --filter-method "${cluster_tests[@]}" --filter-not-class "*.FrozenCliTests"'
 long_step store-drills       clusters    code    clone,release            eng/scenarios/backup-stores
 long_step twelve-replicas    clusters    code    clone,release,released-builds  'eng/compat fleet'
 long_step contended-rollout  clusters    code    clone,release,released-builds  'eng/compat contention'
@@ -152,14 +153,14 @@ readme_command() {
     as_user sh -c "${lines[$1 - 1]}"
 }
 
-# The slow tests of these four projects start clusters, and need 25 minutes on a slow host. The usual run has no time for them.
+# The slow tests of these four projects, most of which start clusters, need 25 minutes on a slow host. The usual run has no time for them.
 cluster_tests=('Mosaik.Tests.*' 'Mosaik.EndToEnd.Tests.*' 'Mosaik.Hosting.Tests.*' 'Mosaik.Integrations.Tests.*')
 
-# slow_tests FILTER: runs the slow tests of those projects, or of all others. A project without such tests exits with code 8.
+# slow_tests FILTER...: runs the slow tests that the filter selects. A project without such tests exits with code 8.
 # The reports in the log directory give the duration of each test.
 slow_tests() {
     eng/lib/isolate-network env -C "$checked" dotnet test --test-modules 'artifacts/bin/*.Tests/checked/*.Tests.dll' \
-        --filter-trait Category=Slow "$1" "${cluster_tests[@]}" --ignore-exit-code 8 --report-xunit-xml --results-directory "$logs/reports"
+        --filter-trait Category=Slow "$@" --ignore-exit-code 8 --report-xunit-xml --results-directory "$logs/reports"
 }
 
 # Only this step needs the control plane, so the usual run does not install it.
