@@ -9,7 +9,26 @@ public sealed partial class LocalNode
 {
     internal const string NoAddressReason = "The node has no address at which other nodes can reach it.";
 
+    // Relays, routers and the host report changes on their own threads. Without this lock, an older address could be published last.
+    private readonly Lock _addressChangeLock = new();
+    private bool _hasAddressChanged;
     private bool _isWaitingForRelay;
+
+    /// <summary>
+    /// Called on any thread after <see cref="Address"/> changes. Must not block or throw. If the address has already changed, a new callback is
+    /// called at once, because its owner may have read the address before that change.
+    /// </summary>
+    internal Action<EndpointAddress>? AddressChanged
+    {
+        get;
+        set
+        {
+            using var inOrder = _addressChangeLock.EnterScope();
+            field = value;
+            if (_hasAddressChanged)
+                value?.Invoke(Address);
+        }
+    }
 
     /// <summary>
     /// Returns the network path that an open connection to the peer uses, or the most recently used path if no connection is open. A
@@ -87,6 +106,7 @@ public sealed partial class LocalNode
 
     private void OnLocalAddressesChanged(object? sender, EventArgs e)
     {
+        using var inOrder = _addressChangeLock.EnterScope();
         EndpointAddress address;
         HedgedDial[] pendingDials = [];
         lock (_lock)
@@ -95,7 +115,7 @@ public sealed partial class LocalNode
             if (address.Equals(_address))
                 return;
             var endPointsChanged = !address.EndPoints.SequenceEqual(_address.EndPoints);
-            _address = address;
+            (_address, _hasAddressChanged) = (address, true);
             if (endPointsChanged)
             {
                 _dialThrottle.OnLocalAddressChanged();

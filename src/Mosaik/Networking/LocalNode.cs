@@ -81,8 +81,12 @@ public sealed partial class LocalNode
             quic.PathMigrated += RecordPath;
         }
 
-        _address = BuildAddress();
-        transport.LocalAddressesChanged += OnLocalAddressesChanged;
+        // The transport is already running. It may find a relay at any moment, and reports that only once, so the subscription comes first.
+        lock (_addressChangeLock)
+        {
+            transport.LocalAddressesChanged += OnLocalAddressesChanged;
+            _address = BuildAddress();
+        }
     }
 
     /// <summary>The network this node belongs to.</summary>
@@ -135,9 +139,6 @@ public sealed partial class LocalNode
 
     /// <summary>The services that the node's links share.</summary>
     internal LinkContext Links => _context;
-
-    /// <summary>Called on any thread after <see cref="Address"/> changes. Must not block or throw.</summary>
-    internal Action<EndpointAddress>? AddressChanged { get; set; }
 
     /// <summary>
     /// Called on any thread when a connection times out or is reset, for example because the peer restarted. Must not block or throw.

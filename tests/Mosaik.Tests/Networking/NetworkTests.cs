@@ -345,6 +345,54 @@ public sealed class NetworkTests : IDisposable
     });
 
     [Fact]
+    public void An_address_that_appears_while_the_node_is_created_is_published() => Run(async () =>
+    {
+        var address = new IPEndPoint(IPAddress.Parse("192.168.1.2"), 5);
+        var transport = new ChangingAddressTransport();
+        transport.BeforeSubscription = () => transport.SetAddresses(address);
+        await using var network = await ProtocolNode.StartAsync(App, Options() with { TransportFactory = transport.Bind }, _ => [], default);
+        Assert.Equal([address], network.Local.Address.EndPoints);
+        Assert.True(network.Local.IsOnline);
+    });
+
+    [Fact]
+    public void A_late_subscriber_learns_of_an_earlier_address_change() => Run(async () =>
+    {
+        var transport = new ChangingAddressTransport();
+        await using var network = await ProtocolNode.StartAsync(App, Options() with { TransportFactory = transport.Bind }, _ => [], default);
+        var address = new IPEndPoint(IPAddress.Parse("192.168.1.2"), 5);
+        transport.SetAddresses(address);
+        var reported = new List<IPEndPoint>();
+        network.Local.AddressChanged = changed => reported.AddRange(changed.EndPoints);
+        Assert.Equal([address], reported);
+    });
+
+    [Fact]
+    public void Address_changes_on_two_threads_are_reported_in_their_order() => Run(async () =>
+    {
+        IPEndPoint[] addresses = [.. Enumerable.Range(1, 3).Select(static port => new IPEndPoint(IPAddress.Parse("192.168.1.2"), port))];
+        var transport = new ChangingAddressTransport();
+        transport.SetAddresses(addresses[0]);
+        await using var network = await ProtocolNode.StartAsync(App, Options() with { TransportFactory = transport.Bind }, _ => [], default);
+        var later = new Thread(() => transport.SetAddresses(addresses[2]));
+        var reported = new List<IPEndPoint>();
+        network.Local.AddressChanged = address =>
+        {
+            // The later change gets as far as it can, while the earlier one is being reported.
+            if (Thread.CurrentThread != later)
+            {
+                later.Start();
+                SpinWait.SpinUntil(() => (later.ThreadState & (ThreadState.Stopped | ThreadState.WaitSleepJoin)) != 0);
+            }
+
+            reported.AddRange(address.EndPoints);
+        };
+        transport.SetAddresses(addresses[1]);
+        later.Join();
+        Assert.Equal(addresses[1..], reported);
+    });
+
+    [Fact]
     public void A_bind_failure_reports_the_address_in_use() => Run(async () =>
     {
         var endPoint = new IPEndPoint(IPAddress.Parse("10.1.0.77"), 4000);
@@ -433,8 +481,19 @@ public sealed class NetworkTests : IDisposable
     {
         private TransportOptions? _options;
         private Completion? _closed;
+        private EventHandler? _changed;
 
-        public event EventHandler? LocalAddressesChanged;
+        public event EventHandler? LocalAddressesChanged
+        {
+            add
+            {
+                BeforeSubscription?.Invoke();
+                _changed += value;
+            }
+            remove => _changed -= value;
+        }
+
+        public Action? BeforeSubscription { get; set; }
 
         public PeerId LocalId => _options!.SecretKey.PeerId;
 
@@ -452,7 +511,7 @@ public sealed class NetworkTests : IDisposable
         public void SetAddresses(params IPEndPoint[] addresses)
         {
             LocalAddresses = addresses;
-            LocalAddressesChanged?.Invoke(this, EventArgs.Empty);
+            _changed?.Invoke(this, EventArgs.Empty);
         }
 
         public void SetAcceptedAlpn(IReadOnlyList<string> protocols)

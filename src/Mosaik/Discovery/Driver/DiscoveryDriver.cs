@@ -168,7 +168,6 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         Node.AddressChanged = OnAddressChanged;
         Node.ConnectionLost = peer => Post(new DiscoveryInput.Command(now => _core.OnConnectionLost(peer, now)));
         Node.PeerReturned = peer => Post(new DiscoveryInput.Command(now => _core.OnPeerReturned(peer, now)));
-        Local.Change(e => e.WithAddress(Node.Address, TimeProvider.GetUtcNow())); // may have changed since construction
         Node.Links.RttObserver = RecordRttSample;
         // Bootstrap peers may not have started yet, so they get extra (hedged) connection attempts.
         Node.HedgeDelayProvider = peer => _options.BootstrapPeers.Any(p => p.Id == peer) ? BootstrapRedials.CreateSchedule(Random) : [];
