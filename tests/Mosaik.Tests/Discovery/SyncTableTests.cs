@@ -239,6 +239,16 @@ public sealed class SyncTableTests
     }
 
     [Fact]
+    public void A_peer_that_leaves_during_its_sync_is_forgotten()
+    {
+        Observe(1, SyncReason.Learned);
+        var sync = Assert.Single(Due(0));
+        _table.RemovePeer(Id(1));
+        Finish(sync, SyncOutcome.Succeeded, 0);
+        Assert.False(_table.Contains(Id(1)));
+    }
+
+    [Fact]
     public void At_most_four_reconnects_run_concurrently_and_dialed_peers_come_first()
     {
         for (var i = 1; i <= 10; i++)

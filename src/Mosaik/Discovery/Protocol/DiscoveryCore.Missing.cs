@@ -46,7 +46,15 @@ internal sealed partial class DiscoveryCore
         if (_announceCore is { IsIsolated: true })
             return; // a node without neighbors never gives up on missing peers
         foreach (var id in _missingPeers.TakeExpired(now.Monotonic))
-            _syncs.StopReconnecting(id);
+            GiveUp(id);
+    }
+
+    // The removal of a missing peer's entry has spared its sync state, so nothing else would remove that state.
+    private void GiveUp(PeerId id)
+    {
+        _syncs.StopReconnecting(id);
+        if (!_catalog.Contains(id))
+            _syncs.RemovePeer(id);
     }
 
     private void MarkMissing(PeerEntry entry, DiscoveryTime now)
@@ -59,7 +67,7 @@ internal sealed partial class DiscoveryCore
             return; // in a large network, only about 32 nodes try to reconnect
         _missingPeers.TryAdd(entry, now.Monotonic, out var evicted);
         if (evicted is { } evictedPeer)
-            _syncs.StopReconnecting(evictedPeer);
+            GiveUp(evictedPeer);
         _syncs.StartReconnecting(entry.Id, now.Monotonic);
     }
 

@@ -222,7 +222,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     {
         if (_runningSyncs.Remove(syncId) is not { } sync)
             return;
-        if (outcome == SyncOutcome.Succeeded)
+        if (outcome == SyncOutcome.Succeeded && (!sync.IsBackground || Contains(sync.Peer))) // the peer may have left during the sync
             MarkSynced(sync.Peer, now);
         else if (outcome == SyncOutcome.Deferred)
             Defer(sync.Peer, now);
