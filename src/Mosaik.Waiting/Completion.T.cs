@@ -16,7 +16,7 @@ internal sealed class Completion<T>
     private IntrusiveList<Waiter> _waiters;
     private T? _result;
     private Exception? _error;
-    private Task<T>? _faultedTask;
+    private Task<T>? _faultedTask, _sharedTask;
     private volatile bool _completed;
 
     /// <summary>Creates a pending completion.</summary>
@@ -34,6 +34,20 @@ internal sealed class Completion<T>
     /// <see cref="OperationCanceledException"/>.
     /// </summary>
     public Exception? Error => _completed ? _error : null;
+
+    /// <summary>One task for all callers. It suits a public property, which a program may poll or compare.</summary>
+    /// <remarks>The library awaits <see cref="WaitAsync"/> instead, because a task resumes all but its first awaiter outside the scheduler.</remarks>
+    public Task<T> SharedTask
+    {
+        get
+        {
+            lock (_lock)
+                _sharedTask ??= WaitAsync().AsTask();
+
+            // The shared task learns of the outcome only when the scheduler runs its waiter.
+            return _completed && !_sharedTask.IsCompleted ? WaitAsync().AsTask() : _sharedTask;
+        }
+    }
 
     /// <summary>Tries to set the result.</summary>
     /// <param name="result">The value.</param>

@@ -22,6 +22,9 @@ internal sealed class Completion
     /// </summary>
     public Exception? Error => _inner.Error;
 
+    /// <inheritdoc cref="Completion{T}.SharedTask"/>
+    public Task SharedTask => _inner.SharedTask;
+
     /// <summary>Tries to mark the completion as successful.</summary>
     /// <returns>False if it was already completed.</returns>
     public bool TrySetResult() => _inner.TrySetResult(true);

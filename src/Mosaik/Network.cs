@@ -160,7 +160,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     /// A task that completes when the node has stopped. It faults with the cause if a component failed and could not
     /// recover.
     /// </summary>
-    public Task Completion => _completion.WaitAsync().AsTask();
+    public Task Completion => _completion.SharedTask;
 
     /// <summary>Starts a node, and waits up to <see cref="NetworkOptions.OnlineTimeout"/> for it to come online.</summary>
     /// <param name="networkId">The network's id, or its name, which is hashed into an id.</param>

@@ -23,6 +23,18 @@ public sealed class CompletionTests
     }
 
     [Fact]
+    public async Task The_shared_task_keeps_its_identity_and_shows_the_outcome_at_once()
+    {
+        var completion = new Completion<int>();
+        var task = completion.SharedTask;
+        Assert.Same(task, completion.SharedTask);
+        completion.TrySetResult(7);
+        Assert.True(completion.SharedTask.IsCompletedSuccessfully);
+        Assert.Equal(7, await task);
+        Assert.Same(task, completion.SharedTask);
+    }
+
+    [Fact]
     public async Task Every_wait_gets_the_exception()
     {
         var completion = new Completion<int>();

@@ -327,7 +327,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private async Task FollowCompletionAsync()
     {
         for (var instance = Instance; instance is not null; instance = (CollectionInstance?)instance.Successor)
-            await instance.Group.Completion.ConfigureAwait(false);
+            await instance.Group.WaitUntilStoppedAsync().ConfigureAwait(false);
     }
 
     private Reservation ReserveQuota(ReadOnlyMemory<byte> command, int itemCount)

@@ -34,7 +34,7 @@ public sealed class Bond
     public bool IsTerminated => Connection.CloseCompletion.IsCompleted;
 
     /// <summary>Gets a task that completes with the close code when the bond closes.</summary>
-    public Task<CloseCode> Terminated => Connection.CloseCompletion.WaitAsync().AsTask();
+    public Task<CloseCode> Terminated => Connection.CloseCompletion.SharedTask;
 
     internal BondConnection Connection { get; }
 

@@ -103,7 +103,10 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <summary>
     /// Gets a task that completes when the group stops on this node, and faults if an error stopped it.
     /// </summary>
-    public Task Completion => _driver.Completion;
+    public Task Completion => _driver.Completion.SharedTask;
+
+    /// <summary>Returns a task like <see cref="Completion"/> for one awaiter, which therefore resumes on the node's scheduler.</summary>
+    internal Task WaitUntilStoppedAsync() => _driver.Completion.WaitAsync().AsTask();
 
     /// <summary>
     /// Gets a token that is canceled when this node loses leadership. It is already canceled if this node is not the

@@ -38,7 +38,7 @@ public sealed class Link<TSend, TReceive> : IAsyncDisposable
     /// A task that completes when the link is closed, with the side that closed it, the code and the reason. The task
     /// never fails.
     /// </summary>
-    public Task<TransportCloseInfo> Closed => _link.Connection.WaitClosedAsync().AsTask();
+    public Task<TransportCloseInfo> Closed => field ??= _link.Connection.WaitClosedAsync().AsTask();
 
     /// <summary>Sends a message. Waits while too much data is in flight (backpressure).</summary>
     /// <param name="message">The message.</param>

@@ -94,7 +94,7 @@ public sealed class ChannelInfo
     public StreamStats Stats => new(Datums, Bytes, Uptime);
 
     /// <summary>A task that completes when the channel is terminated. The task never fails.</summary>
-    public Task Disconnected => _terminated.WaitAsync().AsTask();
+    public Task Disconnected => _terminated.SharedTask;
 
     /// <summary>The remote node's newest known peer entry, which <c>When</c> conditions evaluate. Guarded by the channel set's lock.</summary>
     internal PeerEntry CurrentPeer { get; set; }

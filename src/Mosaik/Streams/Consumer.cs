@@ -66,7 +66,7 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// The task completes when the consumer or its network is closed and all messages have been read or discarded. It
     /// faults if the node has failed.
     /// </remarks>
-    public override Task Completion => _driver.WhenDrainedAsync().AsTask();
+    public override Task Completion => _driver.Drained;
 
     /// <inheritdoc/>
     public override bool CanCount => true;

@@ -39,6 +39,16 @@ public sealed class GroupHandleTests : IDisposable
         Assert.Equal(0UL, third.Committed.Value);
     });
 
+    // A new task for each read would retain a waiter for each poll, and would never equal the result of Task.WhenAny.
+    [Fact]
+    public void The_completion_of_a_group_and_of_its_node_is_the_same_task_on_each_read() => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync();
+        var group = GroupWorld.Join(node);
+        Assert.Same(node.Completion, node.Completion);
+        Assert.Same(group.Completion, group.Completion);
+    });
+
     [Fact]
     public void A_machine_of_another_type_is_refused() => _world.Run(async () =>
     {

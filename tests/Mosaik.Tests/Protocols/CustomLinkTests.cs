@@ -32,6 +32,7 @@ public sealed class CustomLinkTests
                 await link.SendAsync(i, stop);
         });
         await using var link = await w.DialAsync();
+        Assert.Same(link.Closed, link.Closed);
         await link.SendAsync("abc");
         await w.DelayAsync(1);
         Assert.Equal([3, 2, 1], await link.ReadAllAsync().ToListAsync());

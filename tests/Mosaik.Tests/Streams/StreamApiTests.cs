@@ -66,6 +66,7 @@ public sealed class StreamApiTests : IDisposable
         await pair.Producer.WriteAsync(1);
         await _world.UntilAsync(() => pair.Consumer.Count == 1, 1, "it has arrived");
         var completion = pair.Consumer.Completion;
+        Assert.Same(completion, pair.Consumer.Completion);
         await pair.ConsumerNode.DisposeAsync();
         Assert.False(completion.IsCompleted); // something is left to read
         Assert.Equal(1, await pair.Consumer.ReadAsync());
@@ -139,6 +140,7 @@ public sealed class StreamApiTests : IDisposable
         _world.Transports.Links.Heal();
         await _world.UntilAsync(() => there.IsConnected, 60, "it is back");
         Assert.False(there.Disconnected.IsCompleted);
+        Assert.Same(there.Disconnected, there.Disconnected);
         await pair.Consumer.DisposeAsync();
         await _world.WithinAsync(new ValueTask(watching));
         Assert.Equal(

@@ -107,7 +107,7 @@ internal sealed partial class GroupDriver : IBondObserver
     public CancellationToken LeadershipToken => _publisher.LeadershipToken;
 
     /// <summary>Completes when the group has stopped on this node, and faults with the cause if the group failed.</summary>
-    public Task Completion => _shutdown.Completion;
+    public Completion Completion => _shutdown.Completion;
 
     /// <inheritdoc cref="GroupShutdown.Failure"/>
     public Exception? Failure => _shutdown.Failure;

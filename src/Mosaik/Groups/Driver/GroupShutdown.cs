@@ -6,16 +6,15 @@ namespace Mosaik.Groups.Driver;
 internal sealed class GroupShutdown(TaskScheduler scheduler)
 {
     private readonly Lock _lock = new();
-    private readonly Completion _completion = new(scheduler);
     private Task? _leaveTask;
     private Task? _voteHandoverTask;
     private bool _shouldStopLoop;
 
     /// <summary>Completes when the group has stopped on this node, and faults with the cause if it failed.</summary>
-    public Task Completion => _completion.WaitAsync().AsTask();
+    public Completion Completion { get; } = new(scheduler);
 
     /// <summary>The cause of the group's failure, or null if it is running or was left normally.</summary>
-    public Exception? Failure => _completion.Error;
+    public Exception? Failure => Completion.Error;
 
     public bool ShouldStopLoop => Volatile.Read(ref _shouldStopLoop);
 
@@ -46,8 +45,8 @@ internal sealed class GroupShutdown(TaskScheduler scheduler)
     public void Complete(Exception? failure)
     {
         if (failure is null)
-            _completion.TrySetResult();
+            Completion.TrySetResult();
         else
-            _completion.TrySetException(failure);
+            Completion.TrySetException(failure);
     }
 }

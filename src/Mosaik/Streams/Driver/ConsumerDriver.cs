@@ -264,7 +264,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         StreamClosedException.CreateChannelClosedException(StreamId, Name, Context.IsStopping, Context.GetFailure());
 
     /// <summary>Completes when the consumer is closed and its queue is empty.</summary>
-    public ValueTask WhenDrainedAsync() => _drained.WaitAsync();
+    public Task Drained => _drained.SharedTask;
 
     public void BeginStop()
     {

@@ -17,7 +17,7 @@ internal sealed partial class TableOutboxStore
     public async Task RegisterUntilClosedAsync()
     {
         var outboxes = NodeOutboxes.Of(services.Groups.Context).Add(this);
-        await instance.Group.Completion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the group reports its own failure
+        await instance.Group.WaitUntilStoppedAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the group reports its own failure
         outboxes.Remove(this);
     }
 

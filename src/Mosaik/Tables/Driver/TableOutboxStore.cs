@@ -75,7 +75,7 @@ internal sealed partial class TableOutboxStore(TableDriver driver, CollectionIns
             if (_forwarder is not null)
                 return _forwarder;
             var forwarder = _forwarder = new OutboxForwarder(this, services, logger);
-            Completion = services.Groups.Context.Scheduler.Start(() => forwarder.RunUntilClosedAsync(instance.Group.Completion, () => driver.HistoryDiscarded));
+            Completion = services.Groups.Context.Scheduler.Start(() => forwarder.RunUntilClosedAsync(instance.Group.WaitUntilStoppedAsync(), () => driver.HistoryDiscarded));
             return forwarder;
         }
     }

@@ -164,7 +164,7 @@ internal sealed partial class GroupOutbox : IOutboxStore
 
     private async Task RunAsync()
     {
-        await _forwarder.RunUntilClosedAsync(_group.Completion, () => HistoryDiscarded).ConfigureAwait(false);
+        await _forwarder.RunUntilClosedAsync(_group.Completion.WaitAsync().AsTask(), () => HistoryDiscarded).ConfigureAwait(false);
         NodeOutboxes.Of(_group.Context.NodeContext).Remove(this);
     }
 }

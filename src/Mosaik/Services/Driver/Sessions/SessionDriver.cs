@@ -193,7 +193,7 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
         }
         catch (MosaikException)
         {
-            await Group.Completion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Group.WaitUntilStoppedAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Close(Group.Completion.Exception?.InnerException);
         }
     }

@@ -126,7 +126,7 @@ internal sealed partial class SchemaDriver(SchemaRegistry registry, DatabaseView
 
     private async Task StopWithGroupAsync()
     {
-        await Instance.Group.Completion.WaitAsync(_stopSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the group reports its failure
+        await Instance.Group.WaitUntilStoppedAsync().WaitAsync(_stopSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the group reports its failure
         _stopSource.Cancel();
     }
 
