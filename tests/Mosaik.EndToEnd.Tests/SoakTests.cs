@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net;
 using Mosaik.Functions;
 using Mosaik.Groups;
+using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Tests;
 
@@ -13,7 +14,7 @@ namespace Mosaik.EndToEnd.Tests;
 public sealed class SoakTests : IAsyncDisposable
 {
     private const string Key = "a key that only the soak has";
-    private const int Compactions = 5;
+    private const int Compactions = 5, Identities = 80;
     private const long AllowedGrowth = 512 << 10;
 
     private static readonly TimeSpan Phase = TimeSpan.FromMinutes(10);
@@ -23,6 +24,9 @@ public sealed class SoakTests : IAsyncDisposable
     private readonly List<ToolProcess> _replicas = [];
     private readonly HashSet<string> _snapshots = new(StringComparer.Ordinal);
     private int _clients;
+
+    // A node remembers thousands of departed peers, so new identities would grow its heap for hours. eng/soak checks what each of them leaves behind.
+    private readonly SecretKey[] _identities = [.. Enumerable.Range(0, Identities).Select(static _ => SecretKey.Generate())];
 
     private string[] Peers => [.. Enumerable.Range(1, 3).Select(replica => $"dns:127.0.0.1:{_port + replica}")];
 
@@ -38,10 +42,7 @@ public sealed class SoakTests : IAsyncDisposable
     {
         _replicas.AddRange(Enumerable.Range(1, 3).Select(Start));
 
-        // A node probes its last 64 missing peers, which crash here within eleven minutes, and remembers each outage for ten more minutes.
-        // The outages therefore need about two phases to reach their steady number.
-        await RunPhaseAsync();
-        await RunPhaseAsync();
+        await RunPhaseAsync(); // fills the logs, and lets each identity visit once
         var earlier = await RunPhaseAsync();
         var later = await RunPhaseAsync();
         Assert.All(earlier.Zip(later), static heaps => Assert.InRange(heaps.Second, 1, heaps.First + AllowedGrowth));
@@ -86,12 +87,14 @@ public sealed class SoakTests : IAsyncDisposable
         return (numbers[0], numbers[1]);
     }
 
-    /// <summary>Starts a node with a new identity that uses a queue, a function, a cache and a broadcast, and then leaves or crashes.</summary>
+    /// <summary>Starts a node that uses a queue, a function, a cache and a broadcast, and then leaves or crashes.</summary>
     private async Task VisitAsync(bool crashes)
     {
+        var identity = Interlocked.Increment(ref _clients) % Identities;
         await using var client = await Network.StartAsync("soak", NetworkOptions.SafeDefaults with
         {
-            Name = $"client-{Interlocked.Increment(ref _clients)}",
+            Name = $"client-{identity}",
+            SecretKey = _identities[identity],
             Key = Key,
             Peers = Peers,
             BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)],

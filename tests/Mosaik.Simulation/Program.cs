@@ -30,6 +30,7 @@ internal static class Cli
                                                                 known one; --record writes down which did
         counts <file> [--record <reason>]                       compares the work per operation with the recorded counts (eng/counts)
         soak                                                    checks that memory levels off in a simulated day (eng/soak)
+        departures                                              checks what a node keeps of clients that have left or crashed (eng/soak)
         fleet [--instances <n>] [--seed <seed>]                 measures the costs of a service, updates it and fails a zone (eng/fleet)
         Exit codes: 0 no violation, 1 violation, 2 nondeterminism, 3 usage. Seeds are decimal or 0x hexadecimal.
         """;
@@ -44,6 +45,7 @@ internal static class Cli
                 ["counts", var file] => OperationCounts.Run(file, reason: null),
                 ["counts", var file, "--record", var reason] when !string.IsNullOrWhiteSpace(reason) => OperationCounts.Run(file, reason.ReplaceLineEndings(" ")),
                 ["soak"] => Soak.Run(),
+                ["departures"] => DepartedClients.Run(),
                 ["fleet", .. var rest] => RunFleet(ParseOptions(rest, "--instances", "--seed")),
                 ["run", "all", .. var rest] => RunSeeds(null, rest),
                 ["run", var name, .. var rest] when Worlds.Find(name) is { } world => RunSeeds(world, rest),

@@ -86,28 +86,19 @@ internal sealed class MeteredCluster : ILoggerFactory, ILogger
     {
         if (number == _hosts.Count)
             _hosts.Add(_network.AddHost());
-        var (host, name) = (_hosts[number], $"n{number}");
-        var seeds = Nodes.Where(static node => !node.Completion.IsCompleted).Take(Replicas);
-        var started = await ProtocolNode.StartAsync("costs", options with
+        var name = $"n{number}";
+        var started = await StartOnAsync(_hosts[number], name, options with
         {
-            Replicas = Replicas,
-            DefaultName = name,
             ReportsHealth = number < HealthReporters,
-            Discovery = new() { BootstrapPeers = [.. seeds.Select(static node => node.Local.Address)] },
-            BindAddresses = [new IPEndPoint(host.Address, 7400)],
-            SocketFactory = endPoint => new UnmeteredSocket(this, host.OpenSocket(endPoint)),
-            PortProbe = static (_, _) => Task.FromResult(false),
             Disk = new() { Disk = Volumes?.Invoke(number) ?? _disks.OpenDirectory(name), Latency = () => DelayAsync(DiskLatency) },
-            ResourceProbe = new SmallContainer(),
-            TimeProvider = _scheduler.TimeProvider,
-            Scheduler = _scheduler,
-            Random = _random.Stream($"n{_starts++}"),
-            LoggerFactory = this,
         });
         if (number == Nodes.Count)
             Nodes.Add(started);
         return Nodes[number] = started;
     }
+
+    /// <summary>Starts a node with a new identity and without a volume, on a new host. The caller stops it.</summary>
+    public ValueTask<Network> StartClientAsync() => StartOnAsync(_network.AddHost(), $"client{_starts}", new NetworkOptions { ReportsHealth = false });
 
     public Task DelayAsync(TimeSpan duration)
     {
@@ -132,6 +123,21 @@ internal sealed class MeteredCluster : ILoggerFactory, ILogger
         if (logLevel >= LogLevel.Error)
             _firstError ??= $"{formatter(state, exception)} {exception}";
     }
+
+    private ValueTask<Network> StartOnAsync(InMemoryHost host, string name, NetworkOptions options) => ProtocolNode.StartAsync("costs", options with
+    {
+        Replicas = Replicas,
+        DefaultName = name,
+        Discovery = new() { BootstrapPeers = [.. Nodes.Where(static node => !node.Completion.IsCompleted).Take(Replicas).Select(static node => node.Local.Address)] },
+        BindAddresses = [new IPEndPoint(host.Address, 7400)],
+        SocketFactory = endPoint => new UnmeteredSocket(this, host.OpenSocket(endPoint)),
+        PortProbe = static (_, _) => Task.FromResult(false),
+        ResourceProbe = new SmallContainer(),
+        TimeProvider = _scheduler.TimeProvider,
+        Scheduler = _scheduler,
+        Random = _random.Stream($"n{_starts++}"),
+        LoggerFactory = this,
+    });
 
     /// <summary>The resources from which a node derives its default quotas and limits. They are the same on every machine.</summary>
     private sealed class SmallContainer : IResourceProbe
