@@ -249,6 +249,19 @@ public sealed class SyncTableTests
     }
 
     [Fact]
+    public void Only_an_idle_peer_is_removed_and_a_dialed_one_is_still_retried()
+    {
+        Observe(1, SyncReason.Learned);
+        Finish(Assert.Single(Due(0)), SyncOutcome.Succeeded, 0);
+        Observe(2, SyncReason.ExplicitDial);
+        Finish(Assert.Single(Due(0)), SyncOutcome.Failed, 0);
+        _table.RemoveIfIdle(Id(1));
+        _table.RemoveIfIdle(Id(2));
+        Assert.False(_table.Contains(Id(1)));
+        Assert.Equal(Id(2), Assert.Single(Due(3, fresh: false)).Peer);
+    }
+
+    [Fact]
     public void At_most_four_reconnects_run_concurrently_and_dialed_peers_come_first()
     {
         for (var i = 1; i <= 10; i++)

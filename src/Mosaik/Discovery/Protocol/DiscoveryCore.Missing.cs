@@ -54,7 +54,7 @@ internal sealed partial class DiscoveryCore
     {
         _syncs.StopReconnecting(id);
         if (!_catalog.Contains(id))
-            _syncs.RemovePeer(id);
+            _syncs.RemoveIfIdle(id);
     }
 
     private void MarkMissing(PeerEntry entry, DiscoveryTime now)

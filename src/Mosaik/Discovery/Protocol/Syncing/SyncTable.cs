@@ -147,6 +147,13 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
             Enqueue(id, peer); // bootstrap peers are always retried
     }
 
+    /// <summary>Discards the state of a peer without an entry, unless a sync or a retry is pending. The timer of that retry then decides.</summary>
+    public void RemoveIfIdle(PeerId id)
+    {
+        if (_peers.GetValueOrDefault(id) is { Phase: SyncPhase.Synced, IsBootstrap: false })
+            _peers.Remove(id);
+    }
+
     /// <summary>Records that a sync found new peers, which suggests that more may exist.</summary>
     /// <param name="syncId">The id of the outbound sync, or null for an inbound sync.</param>
     public void OnNewPeersFound(long? syncId)
