@@ -35,7 +35,7 @@ internal sealed class Completion<T>
     /// </summary>
     public Exception? Error => _completed ? _error : null;
 
-    /// <summary>One task for all callers. It suits a public property, which a program may poll or compare.</summary>
+    /// <summary>One task for all callers. It suits a public property, which a program may poll.</summary>
     /// <remarks>The library awaits <see cref="WaitAsync"/> instead, because a task resumes all but its first awaiter outside the scheduler.</remarks>
     public Task<T> SharedTask
     {

@@ -23,7 +23,7 @@ public sealed partial class Network
     public async Task RunAsync(Func<CancellationToken, Task>? work = null, CancellationToken cancellationToken = default)
     {
         var stopRequest = new Completion(Scheduler);
-        var stopped = Completion;
+        var stopped = WaitUntilStoppedAsync();
         await using var registration = cancellationToken.Register(() => stopRequest.TrySetResult()).ConfigureAwait(false);
         var handlers = Scheduler is IContinuationScheduler ? [] : Array.ConvertAll(StopSignals, signal => PosixSignalRegistration.Create(signal, OnSignal));
         try

@@ -251,6 +251,9 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     /// <exception cref="NetworkClosedException">The node stopped before it came online.</exception>
     public ValueTask OnlineAsync(CancellationToken cancellationToken = default) => Local.OnlineAsync(cancellationToken);
 
+    /// <summary>Returns a task like <see cref="Completion"/> for one awaiter, which the application's continuations therefore cannot delay.</summary>
+    internal Task WaitUntilStoppedAsync() => _completion.WaitAsync().AsTask();
+
     /// <inheritdoc cref="NetworkDiscovery.SyncWithAsync"/>
     public ValueTask SyncWithAsync(EndpointAddress address, CancellationToken cancellationToken = default) =>
         Discovery.SyncWithAsync(address, cancellationToken);

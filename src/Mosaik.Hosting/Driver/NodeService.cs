@@ -32,14 +32,14 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
         try
         {
             if (network.Groups.Context.RegisteredNames is { } names)
-                await names.StoreWhenReadyAsync(() => HasAcceptedRelease(network), network.Completion, stoppingToken).ConfigureAwait(false);
-            await network.Completion.WaitAsync(stoppingToken).ConfigureAwait(false);
+                await names.StoreWhenReadyAsync(() => HasAcceptedRelease(network), network.WaitUntilStoppedAsync(), stoppingToken).ConfigureAwait(false);
+            await network.WaitUntilStoppedAsync().WaitAsync(stoppingToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
         {
             // The host is stopping. The node keeps running until the other services have stopped.
         }
-        catch when (network.Completion.IsFaulted && provider.GetService<IHostApplicationLifetime>() is { } lifetime)
+        catch when (network.WaitUntilStoppedAsync().IsFaulted && provider.GetService<IHostApplicationLifetime>() is { } lifetime)
         {
             // The node has logged its failure. The host would rethrow it from Run, and the process would abort instead of exiting with code 1.
             if (Environment.ExitCode == 0)

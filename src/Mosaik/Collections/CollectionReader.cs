@@ -80,7 +80,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// Gets a task that completes when the collection stops on this node. It faults with
     /// <see cref="GroupTerminatedException"/> if an error, such as a disk failure, stopped it.
     /// </summary>
-    public Task Completion => field ??= Instance.FollowsWriters ? FollowCompletionAsync() : Instance.Group.Completion;
+    public Task Completion => field ??= Instance.FollowsWriters ? FollowCompletionAsync() : Instance.Group.WaitUntilStoppedAsync();
 
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.IsAwaitingReplicas"/>
     internal bool IsAwaitingReplicas => Instance.Group.IsAwaitingReplicas;

@@ -38,7 +38,15 @@ public sealed class Link<TSend, TReceive> : IAsyncDisposable
     /// A task that completes when the link is closed, with the side that closed it, the code and the reason. The task
     /// never fails.
     /// </summary>
-    public Task<TransportCloseInfo> Closed => field ??= _link.Connection.WaitClosedAsync().AsTask();
+    public Task<TransportCloseInfo> Closed
+    {
+        get
+        {
+            // A task for each read would retain a waiter for each poll. The one task completes only when the scheduler has run its waiter.
+            field ??= _link.Connection.WaitClosedAsync().AsTask();
+            return !field.IsCompleted && _link.Connection.CloseInfo is { } info ? Task.FromResult(info) : field;
+        }
+    }
 
     /// <summary>Sends a message. Waits while too much data is in flight (backpressure).</summary>
     /// <param name="message">The message.</param>
