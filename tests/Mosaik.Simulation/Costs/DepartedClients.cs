@@ -2,7 +2,6 @@ using Mosaik.Discovery.Gossip;
 using Mosaik.Discovery.Signatures;
 using Mosaik.Functions;
 using Mosaik.Groups;
-using Mosaik.Jobs;
 
 namespace Mosaik.Simulation.Costs;
 
