@@ -37,6 +37,7 @@ long_step workloads          mixed       code    clone,analyzers,released-builds
 long_step workload-noise     mixed       code    clone,released-builds    'eng/compat workloads --all --candidate latest'
 long_step mutants            background  code    clone,mutant-build       eng/mutation/run
 long_step soak               background  code    clone,checked-build      eng/soak
+long_step departures         background  code    clone,checked-build      'eng/soak departures'
 long_step fleet              background  code    clone,checked-build      eng/fleet
 long_step large-cases        mixed       code    clone,analyzers          large_cases
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'

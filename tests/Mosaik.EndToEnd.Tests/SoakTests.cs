@@ -25,7 +25,7 @@ public sealed class SoakTests : IAsyncDisposable
     private readonly HashSet<string> _snapshots = new(StringComparer.Ordinal);
     private int _clients;
 
-    // A node remembers thousands of departed peers, so new identities would grow its heap for hours. eng/soak checks what each of them leaves behind.
+    // A node remembers thousands of departed peers, so new identities would grow its heap for hours. `eng/soak departures` checks what they leave behind.
     private readonly SecretKey[] _identities = [.. Enumerable.Range(0, Identities).Select(static _ => SecretKey.Generate())];
 
     private string[] Peers => [.. Enumerable.Range(1, 3).Select(replica => $"dns:127.0.0.1:{_port + replica}")];

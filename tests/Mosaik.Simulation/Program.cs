@@ -30,7 +30,7 @@ internal static class Cli
                                                                 known one; --record writes down which did
         counts <file> [--record <reason>]                       compares the work per operation with the recorded counts (eng/counts)
         soak                                                    checks that memory levels off in a simulated day (eng/soak)
-        departures                                              checks what a node keeps of clients that have left or crashed (eng/soak)
+        departures                                              checks what a node keeps of clients that have left or crashed (eng/soak departures)
         fleet [--instances <n>] [--seed <seed>]                 measures the costs of a service, updates it and fails a zone (eng/fleet)
         Exit codes: 0 no violation, 1 violation, 2 nondeterminism, 3 usage. Seeds are decimal or 0x hexadecimal.
         """;

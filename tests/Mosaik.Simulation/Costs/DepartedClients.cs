@@ -1,5 +1,3 @@
-using Mosaik.Discovery.Gossip;
-using Mosaik.Discovery.Signatures;
 using Mosaik.Functions;
 using Mosaik.Groups;
 
@@ -67,8 +65,7 @@ internal sealed class DepartedClients(MeteredCluster cluster)
         for (var clients = 0; clients < ClientsPerWave; clients += 2)
             await Task.WhenAll(VisitAsync(crashes: false), VisitAsync(crashes: true), cluster.DelayAsync(interval));
         await cluster.DelayAsync(Rest);
-        SignatureCache.Shared.Clear(); // These caches expire in real time.
-        VerifiedPayloadCache.Shared.Clear();
+        HeapCensus.ClearRealTimeCaches();
         return HeapCensus.Take(cluster.Nodes);
     }
 

@@ -1,6 +1,8 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using Mosaik.Discovery.Gossip;
+using Mosaik.Discovery.Signatures;
 
 namespace Mosaik.Simulation.Costs;
 
@@ -20,6 +22,13 @@ internal sealed class HeapCensus
         while (census._queue.TryDequeue(out var item))
             CollectionsMarshal.GetValueRefOrAddDefault(bytes, item.Owner, out _) += HeaderBytes + census.Visit(item.Value, item.Owner);
         return bytes;
+    }
+
+    /// <summary>Empties the caches that expire in real time, whose size would follow the machine's speed. The soak with real processes covers them.</summary>
+    public static void ClearRealTimeCaches()
+    {
+        SignatureCache.Shared.Clear();
+        VerifiedPayloadCache.Shared.Clear();
     }
 
     private void Add(object? value, string owner, bool isInline)

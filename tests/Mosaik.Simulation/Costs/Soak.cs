@@ -1,5 +1,3 @@
-using Mosaik.Discovery.Gossip;
-using Mosaik.Discovery.Signatures;
 using Mosaik.DistributedLock;
 using Mosaik.Jobs;
 
@@ -57,9 +55,7 @@ internal sealed class Soak(MeteredCluster cluster)
 
     private void Sample(int hour)
     {
-        // These caches expire in real time, so their size would follow the machine's speed. The soak with real processes covers them.
-        SignatureCache.Shared.Clear();
-        VerifiedPayloadCache.Shared.Clear();
+        HeapCensus.ClearRealTimeCaches();
         GC.Collect();
         _heap.Add(GC.GetGCMemoryInfo(GCKind.FullBlocking).PromotedBytes);
         var logs = cluster.Nodes[0].Groups.Drivers.Select(static driver => $"{driver.Statistics.SharedName} {driver.LogBytes >> 10}");
