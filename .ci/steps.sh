@@ -43,7 +43,7 @@ long_step large-cases        mixed       code    clone,analyzers          large_
 long_step native             build       code    clone,restore            'nice eng/platforms/native-aot'
 long_step packages           build       tree    clone,release            eng/scenarios/install-packages
 long_step site               build       tree    clone,release            'nice eng/docs/site'
-long_step tutorials          clusters    tree    clone,demo,release       'eng/scenarios/tutorials "$home"'
+long_step tutorials          clusters    tree    clone,demo,release       tutorials
 long_step cluster-tests      clusters,mixed  tree    clone,checked-build,release  'slow_tests --filter-method "${cluster_tests[@]}" --filter-not-class "*.FrozenCliTests"'
 long_step store-drills       clusters    code    clone,release            eng/scenarios/backup-stores
 long_step twelve-replicas    clusters    code    clone,release,released-builds  'eng/compat fleet'
@@ -162,6 +162,11 @@ cluster_tests=('Mosaik.Tests.*' 'Mosaik.EndToEnd.Tests.*' 'Mosaik.Hosting.Tests.
 slow_tests() {
     eng/lib/isolate-network env -C "$checked" dotnet test --test-modules 'artifacts/bin/*.Tests/checked/*.Tests.dll' \
         --filter-trait Category=Slow "$@" --ignore-exit-code 8 --report-xunit-xml --results-directory "$logs/reports"
+}
+
+# An interrupted run leaves the projects of the tutorials beside the clone, and the tests refuse to overwrite them.
+tutorials() {
+    find "$home" -mindepth 1 -maxdepth 1 ! -name '.*' ! -name mosaik ! -name tool -exec rm -rf {} + && eng/scenarios/tutorials "$home"
 }
 
 # Only this step needs the control plane, so the usual run does not install it.
